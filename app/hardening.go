@@ -9,8 +9,8 @@ import (
 	"github.com/hactl/hactl/phases/hardening"
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/profile"
 )
 
@@ -38,7 +38,7 @@ func (t *NodeTasks) signerChecks(c *config.Init, etcd *member.Task) []phases.Che
 // HardenedCluster returns the configuration of the cluster, nil unless it has config.ProfileHardened.
 func HardenedCluster(ctx context.Context, api kube.API) (*config.Cluster, error) {
 	var own config.Cluster
-	if err := publish.FetchOwn(ctx, api, contact.BusyLimit, &own); err != nil || !own.Hardened() {
+	if err := publish.FetchOwn(ctx, api, wait.Busy, &own); err != nil || !own.Hardened() {
 		return nil, err
 	}
 	c, err := publish.FetchCluster(ctx, api)

@@ -12,17 +12,17 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 func TestWhatExcludesWhat(t *testing.T) {
 	const upgrade, apply, ca, keys, migrate, address = app.Upgrade, app.Reconfiguration, app.CARotation, app.EncryptionChange, app.Migration, app.AddressChange
-	const state = config.DefaultCertsDir + "/" + nodefiles.RotationState
+	const rotationFile = config.DefaultCertsDir + "/" + state.RotationName
 	inSystem := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "kube-system", Name: name} }
 	configMap := func(name, key, text string) kube.Object {
 		return &corev1.ConfigMap{ObjectMeta: inSystem(name), Data: map[string]string{key: text}}
@@ -44,7 +44,7 @@ func TestWhatExcludesWhat(t *testing.T) {
 		fix           string
 		waits         []app.Change
 	}{
-		"Nothing":        {file: state, content: `{"stage": "finish"}`},
+		"Nothing":        {file: rotationFile, content: `{"stage": "finish"}`},
 		"Versions":       {object: server("cp-2", "v1.36.5"), fix: "hactl upgrade node", waits: []app.Change{ca, keys}},
 		"Manifest":       {file: config.ManifestsDir + "/.etcd.yaml.before", fix: "that command", waits: []app.Change{ca, keys, migrate}},
 		"PlaneBehind":    {object: configMap("hactl-rollout", "rollout", "{id: a, nodes: [cp-2]}"), fix: "node refresh", waits: []app.Change{ca, keys, migrate}},
@@ -52,12 +52,15 @@ func TestWhatExcludesWhat(t *testing.T) {
 		"EndpointBehind": {object: configMap("hactl-rollout", "rollout", "{id: a, nodes: [worker], server: 'https://old'}"), fix: "node refresh", waits: []app.Change{ca}},
 		"CARotation":     {object: record(rotation.CA), fix: "hactl next", waits: []app.Change{upgrade, apply, ca, keys, migrate}},
 		"Encryption":     {object: record(rotation.Encryption), fix: "hactl next", waits: []app.Change{upgrade, apply, ca, keys, migrate}},
-		"LostRotation":   {file: state, content: `{"stage": "sign", "secrets": {}}`, fix: "rotate-ca", waits: []app.Change{upgrade, apply, keys, migrate}},
+		"LostRotation": {
+			file: rotationFile, content: `{"stage": "sign", "secrets": {}}`, fix: "rotate-ca",
+			waits: []app.Change{upgrade, apply, keys, migrate},
+		},
 		"TornKeys": {
-			file: state, content: `{"stage": "sign", "secrets": {}, "redo": [{}]}`, fix: "rotate-ca",
+			file: rotationFile, content: `{"stage": "sign", "secrets": {}, "redo": [{}]}`, fix: "rotate-ca",
 			waits: []app.Change{upgrade, apply, keys, migrate, address},
 		},
-		"Migration": {file: nodefiles.KineBeforeMigration, fix: "datastore migrate", waits: []app.Change{upgrade, apply, ca, keys}},
+		"Migration": {file: state.KineBeforeMigration, fix: "datastore migrate", waits: []app.Change{upgrade, apply, ca, keys}},
 		"Address": {
 			file: config.KubeletDir + "/hactl-address.yaml", content: "{old: [10.0.0.1], new: 10.0.0.2}", fix: "set-address 10.0.0.2",
 			waits: []app.Change{upgrade, apply, ca, keys, migrate},

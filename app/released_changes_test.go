@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/rotateca"
 	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
@@ -55,7 +56,7 @@ func TestReleasedChanges(t *testing.T) {
 // anchors are the files with what a rotation of all keys replaces.
 var anchors = []string{pki + "ca.crt", pki + "front-proxy-ca.crt", pki + "etcd/ca.crt", pki + "sa.pub"}
 
-func (h *releasedHost) rotate(in appcerts.RotateInput) *appcerts.Rotation {
+func (h *releasedHost) rotate(in appcerts.RotateInput) *rotateca.Result {
 	h.T.Helper()
 	in.AllowOutage = true // two members of etcd cannot spare one
 	r, err := appcerts.RotateCA(h.T.Context(), h.app, in, apptest.Silent)
@@ -68,7 +69,7 @@ func (c *releasedCluster) rotationSecret() config.Secret {
 }
 
 // driveRotation runs a command on the hosts that the results name, from cp-1 on.
-func (c *releasedCluster) driveRotation(in appcerts.RotateInput) *appcerts.Rotation {
+func (c *releasedCluster) driveRotation(in appcerts.RotateInput) *rotateca.Result {
 	c.t.Helper()
 	r := c.cp1.rotate(in)
 	for next, runs := r.Rotation.Next, 0; len(next) > 0; runs++ {

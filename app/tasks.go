@@ -27,11 +27,11 @@ import (
 	"github.com/hactl/hactl/phases/pki"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/ready"
 	"github.com/hactl/hactl/phases/rootless"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -200,6 +200,6 @@ func (m *Machine) IdentityTask(c *config.Init) identity.Task {
 // StrictIdentity reports whether the cluster has config.IdentityStrict.
 func StrictIdentity(ctx context.Context, api kube.API) (bool, error) {
 	c := &config.Cluster{}
-	err := publish.FetchOwn(ctx, api, contact.BusyLimit, c)
+	err := publish.FetchOwn(ctx, api, wait.Busy, c)
 	return c.NodeIdentity == config.IdentityStrict, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -44,8 +44,8 @@ func (w *etcdWorld) Host(name, address string) *EtcdMachine {
 	m := &EtcdMachine{World: NewWorld(w.t), w: w, name: name, address: netip.MustParseAddr(address)}
 	m.File("/usr/bin/etcd", "", 0o755)
 	m.World.Host.Handle("/usr/bin/etcd", func([]string) ([]byte, error) { return []byte("etcd Version: 3.7.0\n"), nil })
-	m.World.Host.SetService(etcdhost.Unit, host.ServiceStatus{})
-	m.World.Host.HandleService(etcdhost.Unit, func(a host.ServiceAction) error {
+	m.World.Host.SetService(etcdmember.UnitName, host.ServiceStatus{})
+	m.World.Host.HandleService(etcdmember.UnitName, func(a host.ServiceAction) error {
 		if a == host.RestartService {
 			peer := "https://" + address + ":2380"
 			return errors.Join(w.Etcd.Start(peer, name), w.Etcd.Sync(name))

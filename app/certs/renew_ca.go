@@ -12,8 +12,8 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/authority"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/rotation"
@@ -49,7 +49,7 @@ func RenewCA(ctx context.Context, a *app.App, in CAInput, title func(string), no
 	}
 	if t.API != nil {
 		// An expired CA must stay renewable, so a record that cannot be read is no obstacle.
-		if r, _ := (rotation.Store{API: t.API, Limit: contact.BusyLimit}).Read(ctx); r != nil && r.Kind == rotation.CA {
+		if r, _ := (rotation.Store{API: t.API, Limit: wait.Busy}).Read(ctx); r != nil && r.Kind == rotation.CA {
 			return nil, r.Refusal("the renewal of a CA")
 		}
 	}

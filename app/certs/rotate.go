@@ -26,9 +26,6 @@ type RotateInput struct {
 	AllowOutage bool
 }
 
-// Rotation is the result of RotateCA.
-type Rotation = rotateca.Result
-
 // RotatableKeys returns the names of the keys that RotateCA can replace.
 func RotatableKeys() (names []string) {
 	for _, k := range rotateca.Keys() {
@@ -39,7 +36,7 @@ func RotatableKeys() (names []string) {
 
 // RotateCA takes this host to the stage of the cluster's CA rotation. On a control plane, it also
 // begins a rotation and moves it on.
-func RotateCA(ctx context.Context, a *app.App, in RotateInput, notify func(phases.Event)) (*Rotation, error) {
+func RotateCA(ctx context.Context, a *app.App, in RotateInput, notify func(phases.Event)) (*rotateca.Result, error) {
 	request, err := in.request()
 	if err != nil {
 		return nil, err

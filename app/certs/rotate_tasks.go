@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/health"
@@ -43,7 +44,7 @@ func (x rotating) complete(ctx context.Context) error {
 	if own == "" && !nodefiles.Any(ctx, m.Host, kubeconfig) {
 		return x.etcdHost(ctx)
 	}
-	t.EtcdUnit = nodefiles.Any(ctx, m.Host, etcdhost.UnitFile)
+	t.EtcdUnit = nodefiles.Any(ctx, m.Host, etcdmember.UnitFile)
 	names, err := m.Names(ctx)
 	if err != nil {
 		return err
@@ -154,7 +155,7 @@ const withoutEtcd = "if other tools run etcd, leave its CA to them: roll back, t
 // findMember returns the flags of this host's etcd, and its unit unless it is a static pod.
 func (x rotating) findMember(ctx context.Context) (flags membership.Flags, unit string, err error) {
 	if flags, err = etcdhost.UnitFlags(ctx, x.m.Host); err != nil || flags != nil {
-		return flags, etcdhost.Unit, err
+		return flags, etcdmember.UnitName, err
 	}
 	if flags, err = membership.ReadFlags(ctx, x.m.Host, config.ManifestsDir); err != nil || flags == nil {
 		fixes := []string{"run this as root on one of them", "or from here, over SSH: hactl cluster rotate-ca"}

@@ -20,9 +20,9 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/network"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/reach"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -116,7 +116,7 @@ func (in Input) connect(ctx context.Context, m *app.Machine, t *check.Task) erro
 
 // storedCluster returns the cluster's configuration, or the defaults: not every cluster is kubeadm's.
 func storedCluster(ctx context.Context, api kube.API) *config.Cluster {
-	ctx, cancel := context.WithTimeout(ctx, contact.BusyLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	cluster, err := publish.FetchCluster(ctx, api)
 	if err != nil {
@@ -127,7 +127,7 @@ func storedCluster(ctx context.Context, api kube.API) *config.Cluster {
 
 // pauseImage returns that of this node's runtime, or else of the cluster's configuration.
 func pauseImage(ctx context.Context, m *app.Machine, cluster *config.Cluster) string {
-	ctx, cancel := context.WithTimeout(ctx, contact.BusyLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	if m.Runtime != nil {
 		if status, err := m.Runtime.Status(ctx); err == nil && status.SandboxImage != "" {
@@ -189,7 +189,7 @@ func Probe(ctx context.Context, a *app.App, in Input, started []byte, notify fun
 
 // Finish removes the objects of the check with that ID.
 func Finish(ctx context.Context, a *app.App, in Input, id string, notify func(phases.Event)) error {
-	in.Limit = contact.BusyLimit
+	in.Limit = wait.Busy
 	_, err := in.alone(ctx, a, check.FinishPhase(), notify, func(ctx context.Context, m *app.Machine, t *check.Task) error {
 		t.Setup.ID = id
 		return in.connect(ctx, m, t)

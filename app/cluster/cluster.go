@@ -25,12 +25,12 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // The types that callers need.
 type (
 	Spec          = spec.Spec
-	Access        = fleet.Options
 	Event         = fleet.Event
 	SSHOptions    = ssh.Options
 	RebootOptions = plan.RebootOptions
@@ -46,7 +46,7 @@ const SendStage = fleet.SendStage
 // Input is what all use cases need from their caller.
 type Input struct {
 	Spec   *Spec
-	Access Access
+	Access fleet.Options
 	plan.Options
 	// Limit names the only workers to contact; none means all.
 	Limit []string
@@ -82,13 +82,13 @@ func IsForeign(data []byte) bool { return spec.IsForeign(data) }
 
 // OverSSH returns the access to real hosts. Binaries are builds of hactl for hosts that cannot
 // run this one.
-func OverSSH(o SSHOptions, binaries []string, notify func(Event)) (Access, error) {
+func OverSSH(o SSHOptions, binaries []string, notify func(Event)) (fleet.Options, error) {
 	found, err := fleet.FindBinaries(binaries)
-	return Access{Dialer: ssh.New(o), Binary: found.WithNeighbors(), Notify: notify}, err
+	return fleet.Options{Dialer: ssh.New(o), Binary: found.WithNeighbors(), Notify: notify}, err
 }
 
 // Quote returns the command line that a shell splits into exactly these words.
-func Quote(words ...string) string { return remote.Quote(words...) }
+func Quote(words ...string) string { return shell.Quote(words...) }
 
 // ForOperator returns a warning of some hosts unchanged.
 //

@@ -6,10 +6,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 func TestMigrationThatHasStoppedTheAPIContinues(t *testing.T) {
@@ -17,11 +16,11 @@ func TestMigrationThatHasStoppedTheAPIContinues(t *testing.T) {
 		s.file = withoutLine(s.file, "etcd:") + "---\n{apiVersion: hactl.io/v1alpha1, kind: HighAvailability, datastore: {type: sqlite}}\n"
 		s.apply().exits(0)
 		s.edit("sqlite", "etcd")
-		s.Machines["cp-1"].Disk[nodefiles.KineBeforeMigration], s.Machines["cp-1"].MemberDown = "kine", true
+		s.Machines["cp-1"].Disk[state.KineBeforeMigration], s.Machines["cp-1"].MemberDown = "kine", true
 		s.Before = func(m *clustertest.Machine, line string) error {
 			if strings.HasPrefix(line, "hactl datastore migrate") {
 				m.MemberDown = false
-				delete(m.Disk, nodefiles.KineBeforeMigration)
+				delete(m.Disk, state.KineBeforeMigration)
 			}
 			return nil
 		}
@@ -67,7 +66,7 @@ func TestMoveThatTurnsBackPutsTheOldDataAside(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.createStacked()
 		s.apply().exits(0)
-		s.Machines["cp-2"].Disk[plan.EtcdMovedOut] = "manifest"
+		s.Machines["cp-2"].Disk[state.MovedOutManifest] = "manifest"
 		s.retireEtcdHosts()
 		s.apply().exits(0).ran("cp-2: etcd move out", "cp-2: etcd move in")
 		s.neverRan("cp-1: hactl etcd move out")

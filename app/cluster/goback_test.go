@@ -11,9 +11,9 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -194,8 +194,8 @@ func (s *site) leaveAsReleased(from cluster.Snapshot, lead string) {
 	for _, m := range s.Machines {
 		delete(m.Disk, nodeinfo.RecoveryFile)
 		delete(m.Disk, nodeinfo.HistoryFile)
-		if m.Disk[plan.UncheckedFile] != "" {
-			m.Disk[plan.UncheckedFile] = "hactl cluster recover will check this node, after going back to a snapshot.\n"
+		if m.Disk[state.UncheckedFile] != "" {
+			m.Disk[state.UncheckedFile] = "hactl cluster recover will check this node, after going back to a snapshot.\n"
 		}
 	}
 	content, err := os.ReadFile(from.File)

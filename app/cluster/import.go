@@ -45,7 +45,7 @@ func (r *Imported) Text(w io.Writer) error {
 
 // Import returns the file for the running cluster of a control plane, and changes nothing. It
 // contacts no other host: their addresses come from kubelets, and the user has not seen them yet.
-func Import(ctx context.Context, access Access, destination string, o SSHOptions) (*Imported, error) {
+func Import(ctx context.Context, access fleet.Options, destination string, o SSHOptions) (*Imported, error) {
 	if !spec.IsDestination(destination) {
 		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%q is not an SSH destination", destination), nil, "write [USER@]HOST")
 	}

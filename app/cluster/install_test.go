@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 )
 
@@ -14,10 +14,10 @@ func TestApplyKeepsTheUploadThatOthersRun(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
 		disk := s.Machines["cp-1"].Disk
-		disk[fleet.InstallPath] = "an earlier hactl"
+		disk[nodeinfo.InstallPath] = "an earlier hactl"
 		s.diagnose().exits(0)
 		s.apply().exits(0)
-		equal(s, "the installed program", "hactl", disk[fleet.InstallPath])
+		equal(s, "the installed program", "hactl", disk[nodeinfo.InstallPath])
 		equal(s, "the upload", "hactl", disk[path.Join(state.ProgramsDir, clustertest.Sum("hactl"))])
 	})
 }

@@ -16,9 +16,9 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // User is whom a kubeconfig is for.
@@ -41,7 +41,7 @@ func (u User) Flags() []string {
 
 // Command returns the command that prints another kubeconfig for this user, with no more rights.
 func (u User) Command() string {
-	return remote.Quote(append([]string{"hactl", "cluster", "kubeconfig"}, u.Flags()...)...)
+	return shell.Quote(append([]string{"hactl", "cluster", "kubeconfig"}, u.Flags()...)...)
 }
 
 // Operator returns USER@HOST for the person who runs hactl on this machine, also through sudo.

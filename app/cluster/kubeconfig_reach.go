@@ -15,10 +15,10 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // tunnelEnd is where an SSH tunnel to the endpoint listens. A cluster on the operator's machine may have port 6443.
@@ -92,8 +92,8 @@ func (in Input) unreachedEndpoint(ctx context.Context, via *fleet.Host, t kubect
 	return []string{
 		what,
 		via.Name + " reaches it, so a NAT, a firewall or a missing VPN is probably in the way. To go through SSH:",
-		"1. in another terminal, keep this running: " + remote.Quote(tunnel...),
-		"2. point kubectl at it: " + remote.Quote(point...),
+		"1. in another terminal, keep this running: " + shell.Quote(tunnel...),
+		"2. point kubectl at it: " + shell.Quote(point...),
 		"if a public address leads to the endpoint, skip step 1, and give that address as --server",
 	}
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster/internal/export"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // Merged is the result of MergeKubeconfig.
@@ -35,7 +35,7 @@ type Merged struct {
 func (r *Merged) Text(w io.Writer) error {
 	next := "kubectl get nodes"
 	if !r.Current {
-		next = remote.Quote("kubectl", "config", "use-context", r.Context)
+		next = shell.Quote("kubectl", "config", "use-context", r.Context)
 	}
 	p := report.To(w)
 	p.Line("%s has the context %s. Next: %s", r.File, r.Context, next)

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -38,7 +39,7 @@ func TestRecoveryNeedsTheMarksOfTheMembersOnly(t *testing.T) {
 		simulate(t, "stacked", func(s *site) {
 			s.apply().exits(0)
 			s.powerOff("cp-1", "cp-2")
-			s.failOn(host, "node facts "+plan.UncheckedFile+" "+plan.RestoredFile, errors.New("the marks cannot be read"))
+			s.failOn(host, "node facts "+state.UncheckedFile+" "+plan.RestoredFile, errors.New("the marks cannot be read"))
 			if o := s.recoverWithout("cp-1", "cp-2").exits(code); code != 0 {
 				o.exits(code, "the marks cannot be read").unchanged()
 			}

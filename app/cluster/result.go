@@ -12,10 +12,10 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // Result is a plan, before or after it has run.
@@ -259,18 +259,18 @@ func describeStep(t step.Task, s step.Step, name string) string {
 	if i := slices.Index(words, t.Host); i >= 0 && (s.Action == step.Forecast || s.Action == step.Drain) {
 		words[i] = name
 	}
-	line := cmp.Or(remote.Quote(words...), s.Title())
+	line := cmp.Or(shell.Quote(words...), s.Title())
 	switch {
 	case s.Action == step.Revoke:
 		line += " ID"
 	case s.Action == step.Export:
-		line = remote.Quote("rm", "-rf", s.Path) + "; " + line
+		line = shell.Quote("rm", "-rf", s.Path) + "; " + line
 	case s.Action == step.Pipe:
-		line += " <(on " + s.SourceHost + ": " + remote.Quote(s.Feed...) + ")"
+		line += " <(on " + s.SourceHost + ": " + shell.Quote(s.Feed...) + ")"
 	case s.Action == step.Pull:
 		line += " &"
 	case s.Action == step.Run && s.Source != "":
-		line += " <" + remote.Quote(s.Source)
+		line += " <" + shell.Quote(s.Source)
 	}
 	if s.Host != t.Host {
 		line = "on " + s.Host + ": " + line

@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/rotateca"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -67,7 +68,7 @@ func readKeys(dir string, names []string) (map[string][]byte, error) {
 	return files, nil
 }
 
-func rotationNotes(status *certs.Rotation) (notes []string) {
+func rotationNotes(status *rotateca.Result) (notes []string) {
 	for _, d := range status.Dependents[:min(len(status.Dependents), report.Most)] {
 		notes = append(notes, phases.Foreign(fmt.Sprintf("%s %s depends on the old keys: %s", d.Kind, d.Name, d.Fix)))
 	}
@@ -84,7 +85,7 @@ func rotationNotes(status *certs.Rotation) (notes []string) {
 }
 
 // RotationStatus returns where a CA rotation stands, and what depends on the old keys.
-func RotationStatus(ctx context.Context, in Input) (*certs.Rotation, error) {
+func RotationStatus(ctx context.Context, in Input) (*rotateca.Result, error) {
 	planes := in.Spec.Present(spec.ControlPlane)
 	f, err := fleet.Connect(ctx, planes, in.Access)
 	if err != nil {
@@ -99,14 +100,14 @@ func RotationStatus(ctx context.Context, in Input) (*certs.Rotation, error) {
 }
 
 // askRotation returns the answer of the first control plane that has one.
-func askRotation(ctx context.Context, f *fleet.Fleet, planes []string) (*certs.Rotation, error) {
+func askRotation(ctx context.Context, f *fleet.Fleet, planes []string) (*rotateca.Result, error) {
 	var problems failure.List
 	for _, name := range planes {
 		if err := f.Silent[name]; err != nil {
 			problems.Add(name, err)
 			continue
 		}
-		status, err := fleet.Ask[certs.Rotation](ctx, f.Host(name), "certs", "rotate-ca", "--status")
+		status, err := fleet.Ask[rotateca.Result](ctx, f.Host(name), "certs", "rotate-ca", "--status")
 		if err == nil {
 			status.KeyFile = "" // the user does not have to copy it
 			return status, nil

@@ -106,7 +106,7 @@ func (s *site) input() cluster.Input {
 	open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("hactl")), nil }
 	binaries := fleet.Binaries{"amd64": {SHA256: clustertest.Sum("hactl"), Open: open}}
 	s.operator, s.Changes = &clustertest.Operator{World: s.World, Neighbor: s.neighbor}, nil
-	in.Access = cluster.Access{Dialer: s.operator, Binary: binaries.For, Version: ownVersion, Notify: func(cluster.Event) {}}
+	in.Access = fleet.Options{Dialer: s.operator, Binary: binaries.For, Version: ownVersion, Notify: func(cluster.Event) {}}
 	s.promised = nil
 	in.Confirm = func(_ context.Context, r *cluster.Result) error {
 		if r.Cost != nil {

@@ -3,13 +3,13 @@ package cluster
 import (
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // Summary describes a cluster that runs.
@@ -28,7 +28,7 @@ func summarize(s *spec.Spec, status *health.Status) *Summary {
 	}
 	return &Summary{
 		Endpoint: (&config.Init{Cluster: s.Cluster, Local: first}).Endpoint().String(), Nodes: status.Nodes.Items,
-		KubeconfigCommand: remote.Quote("hactl", "cluster", "kubeconfig", "--config", file),
+		KubeconfigCommand: shell.Quote("hactl", "cluster", "kubeconfig", "--config", file),
 	}
 }
 

@@ -15,10 +15,10 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -70,7 +70,7 @@ func (s *site) untruths() []string {
 		"", "evil", "cp-1", "worker-2", "none", "worker", "control-plane", "etcd", "v1.36.4", "v1.38.0",
 		"10.0.0.11", "10.0.0.22", "10.0.0.77", "10.0.0.100", "https://10.0.0.11:6443", "https://10.0.0.77:6443", "cp-1=10.0.0.77:6443",
 		"sha256:" + clustertest.Sum("another CA"), s.Machines["worker-2"].CACertHash, other.MachineID + other.BootID,
-		plan.UncheckedFile, view.EtcdCAKey, "/etc/kubernetes/pki/ca.key", nodeinfo.InstallPath, "10-other.conflist",
+		state.UncheckedFile, view.EtcdCAKey, "/etc/kubernetes/pki/ca.key", nodeinfo.InstallPath, "10-other.conflist",
 		string(nodeinfo.KindEtcdData), string(nodeinfo.KindRuntimeData), string(nodeinfo.KindDisk), string(nodeinfo.KindAddress),
 		string(nodeinfo.Copy), string(nodeinfo.Lend), string(nodeinfo.Join), string(nodeinfo.Balance), string(nodeinfo.Expired),
 	}

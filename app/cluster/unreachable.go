@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // unreachable returns the fault of a command to which no host has answered, otherwise nil. The operator's own
@@ -45,7 +46,8 @@ func (in Input) unreachable(f *fleet.Fleet, code phases.Code) *phases.Fault {
 	if user := in.Spec.SSH.User; user != "" && !strings.Contains(tried[0].Destination, "@") {
 		login = append(login, "-l", user)
 	}
-	fixes := []string{"check the addresses in " + in.Spec.Source + " and your VPN; try: " + remote.Quote(append(login, tried[0].Destination, "true")...)}
+	trial := shell.Quote(append(login, tried[0].Destination, "true")...)
+	fixes := []string{"check the addresses in " + in.Spec.Source + " and your VPN; try: " + trial}
 	fixes = append(fixes, remote.AliasFix(tried[0].Destination)...)
 	fixes = append(fixes, "if the link is only slow, raise ConnectTimeout in your SSH configuration")
 	return code.Fault(what, errors.Join(why...), fixes...)

@@ -309,7 +309,7 @@ func stacked(ctx context.Context, m *app.Machine, in MigrateInput, name string, 
 	if err != nil {
 		return nil, err
 	}
-	s.Member.Dir, s.Member.Replace = migration.Dir, nil
+	s.Member.Dir, s.Member.Replace = nodefiles.MigrationDir, nil
 	c.Cluster.Running.Etcd = cmp.Or(c.Cluster.Running.Etcd, s.Member.OwnTag(ctx)) // as an interrupted run has chosen
 	if back, isNewer := m.PreferNewEtcd(&c.Cluster); isNewer && !m.ObtainImage(ctx, c.Cluster.EtcdImage(), c.Node.PullPolicy, notify) {
 		back.Take()

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -102,7 +103,7 @@ func TestMigrationDuringRotation(t *testing.T) {
 			t.Errorf("got %v, want a refusal", err)
 		}
 		w.Gone(nodefiles.KineSettings)
-		w.File(nodefiles.KineBeforeMigration, "", 0o600)
+		w.File(state.KineBeforeMigration, "", 0o600)
 		if err := mayMigrate(t.Context(), app.NewMachine(w.Ports(), false)); err != nil {
 			t.Error(err)
 		}

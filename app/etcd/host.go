@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/etcdhost"
@@ -154,7 +155,8 @@ func NewHoster(ctx context.Context, m *app.Machine, in HostInput) (*Hoster, erro
 	if err := h.complete(ctx); err != nil {
 		return nil, err
 	}
-	h.etcd = h.EtcdWith(h.In.CertDir, h.OwnMember(h.In.Name, h.In.Address.String(), etcdhost.UnitFile, staticpod.Path(config.ManifestsDir, membership.PodName)))
+	manifest := staticpod.Path(config.ManifestsDir, etcdmember.PodName)
+	h.etcd = h.EtcdWith(h.In.CertDir, h.OwnMember(h.In.Name, h.In.Address.String(), etcdmember.UnitFile, manifest))
 	return h, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/bundle"
@@ -87,7 +88,7 @@ func (r *HostResult) Text(w io.Writer) error {
 		p.Line("Its cluster has %s; %d may fail%s.", etcd.Voting(r.Voters), r.Tolerance, before)
 	}
 	if r.Runtime == string(etcdhost.Systemd) {
-		p.Line("Its service: systemctl status %s", etcdhost.Unit)
+		p.Line("Its service: systemctl status %s", etcdmember.UnitName)
 	}
 	r.lists.print(p)
 	if r.first {
@@ -133,7 +134,7 @@ func (r *StatusResult) judge() {
 		fixes, _ := nodeinfo.Split(r.Split.OnNodes()...)
 		add("%s:\n%s\n%s", r.Split.What(), r.Split, strings.Join(fixes, "\n"))
 	case r.Error != "":
-		add("etcd cannot be asked: %s; see: systemctl status %s kubelet", r.Error, etcdhost.Unit)
+		add("etcd cannot be asked: %s; see: systemctl status %s kubelet", r.Error, etcdmember.UnitName)
 	case r.MayFail < 0:
 		add("etcd has no quorum: %d of %d voting members answer, %d are needed; nothing can be written; bring back those that do not answer", r.Answering, r.Voters, r.Quorum)
 	}

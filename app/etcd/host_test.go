@@ -19,8 +19,8 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -128,7 +128,7 @@ func TestEtcdDryRun(t *testing.T) {
 		if err := r.Text(&text); err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(text.String(), etcdhost.UnitFile) || strings.Contains(text.String(), "PRIVATE KEY") {
+		if !strings.Contains(text.String(), etcdmember.UnitFile) || strings.Contains(text.String(), "PRIVATE KEY") {
 			t.Errorf("the dry run tells\n%s", text.String())
 		}
 	})

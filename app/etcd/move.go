@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/pki"
@@ -221,9 +222,9 @@ func (v *mover) fillMember(ctx context.Context, in MoveInput, notify func(phases
 		Forget: func(ctx context.Context, _ bool) error { return t.AwaitPodGone(ctx) },
 	}
 	if v.member.Patches = patches; !t.Imagined {
-		watch := symptom.NewWatch(m.Runtime, membership.PodName)
+		watch := symptom.NewWatch(m.Runtime, etcdmember.PodName)
 		v.member.Crashed = watch.Crashed
-		v.member.Restart = func(ctx context.Context) error { return t.Restart(ctx, membership.PodName, watch) }
+		v.member.Restart = func(ctx context.Context) error { return t.Restart(ctx, etcdmember.PodName, watch) }
 	}
 	v.service = topology.Takeover{Task: t, Local: &local, Write: v.member.Write, Crashed: v.member.Crashed, Turn: membership.Turn{
 		API: m.API, Name: t.Name, Now: m.Now, What: "this node may restart its etcd member",

@@ -7,12 +7,12 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/replacement"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -73,7 +73,7 @@ func newReplacement(ctx context.Context, m *app.Machine, in ReplaceInput) (*repl
 		return nil, err
 	}
 	t := &replacement.Task{
-		Node: staticpods.Node{Host: m.Host, Name: names[0]}, File: etcdhost.UnitFile, Member: in.Member, Remove: "hactl etcd remove",
+		Node: staticpods.Node{Host: m.Host, Name: names[0]}, File: etcdmember.UnitFile, Member: in.Member, Remove: "hactl etcd remove",
 		Force: in.Force, Imagined: in.DryRun, Now: m.Now,
 	}
 	t.Timeouts.Default()
@@ -85,7 +85,7 @@ func newReplacement(ctx context.Context, m *app.Machine, in ReplaceInput) (*repl
 		t.Endpoints = append(t.Endpoints, url)
 	}
 	if !t.Found(ctx) {
-		if t.File = staticpod.Path(config.ManifestsDir, membership.PodName); !t.Found(ctx) {
+		if t.File = staticpod.Path(config.ManifestsDir, etcdmember.PodName); !t.Found(ctx) {
 			return nil, phases.CodeUsage.Fault("this machine has no etcd member", nil, "run this on the machine of the member that is to be replaced")
 		}
 		socket, err := m.RuntimeSocket(ctx)
@@ -109,7 +109,7 @@ func newReplacement(ctx context.Context, m *app.Machine, in ReplaceInput) (*repl
 // and whose turn it is. Without an answer, the task has to do without.
 func otherServers(ctx context.Context, m *app.Machine, t *replacement.Task) {
 	api := m.DialAPI(m.Host, "", app.AdminKubeconfigs)
-	_ = wait.For(ctx, contact.BusyLimit, wait.Condition{
+	_ = wait.For(ctx, wait.Busy, wait.Condition{
 		What: "an API server answers", // the load balancer may choose this node's at first
 		Check: func(ctx context.Context) (bool, string, error) {
 			pods, err := roster.Pods(ctx, api, "")

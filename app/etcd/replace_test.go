@@ -13,8 +13,9 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/etcdmember"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/replacement"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -54,7 +55,8 @@ func TestEtcdReplace(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.File(config.DefaultEtcdDir+"/member/snap/db", "damaged", 0o600)
-		m.File(etcdhost.UnitFile, strings.Replace(string(m.Read(etcdhost.UnitFile)), "  --data-dir", "  --wal-dir=/srv/log/wal \\\n  --data-dir", 1), 0o644)
+		m.File(etcdmember.UnitFile, strings.Replace(string(m.Read(etcdmember.UnitFile)),
+			"  --data-dir", "  --wal-dir=/srv/log/wal \\\n  --data-dir", 1), 0o644)
 		m.File("/srv/log/wal/0.wal", string(etcdtest.LogHead(7, 8)), 0o600)
 		in.DryRun = true
 		before := m.Snapshot()
@@ -79,10 +81,11 @@ func TestEtcdReplace(t *testing.T) {
 		if err != nil || len(list) != 3 || list[0].Name != "etcd-1" || list[0].Learner {
 			t.Errorf("members: %+v, %v", list, err)
 		}
-		if unit := string(m.Read(etcdhost.UnitFile)); !strings.Contains(unit, "--initial-cluster-state=existing") || strings.Count(unit, "https://10.0.0.3") < 3 {
+		if unit := string(m.Read(etcdmember.UnitFile)); !strings.Contains(unit, "--initial-cluster-state=existing") ||
+			strings.Count(unit, "https://10.0.0.3") < 3 {
 			t.Errorf("the unit:\n%s", unit)
 		}
-		if nodefiles.Any(t.Context(), m.World.Host, "/etc/systemd/system/"+nodefiles.BeforeReplacement+etcdhost.Unit) {
+		if nodefiles.Any(t.Context(), m.World.Host, "/etc/systemd/system/"+state.BeforeReplacementPrefix+etcdmember.UnitName) {
 			t.Error("the copy of the unit is left")
 		}
 		if err := w.Etcd.Kill("etcd-2"); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
@@ -182,7 +183,7 @@ func openNode(ctx context.Context, m *app.Machine, api kube.API) (n node, err er
 
 // ClusterFiles reads the files of this node that belong to the cluster.
 func ClusterFiles(ctx context.Context, m *app.Machine, certDir string) (map[string][]byte, error) {
-	paths := append(snapshot.Mounted(ctx, m.Host), nodefiles.JournalPath, etcdhost.UnitFile)
+	paths := append(snapshot.Mounted(ctx, m.Host), nodefiles.JournalPath, etcdmember.UnitFile)
 	if s := etcdservice.Find(ctx, m.Host); s != nil && s.Authority().Cert != "" {
 		paths = append(append(paths, s.Files...), s.Authority().Cert, s.Authority().Key)
 		for _, f := range s.Leaves() {

@@ -16,9 +16,9 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/snapshot"
@@ -101,7 +101,7 @@ func newOwnMember(t *testing.T) (m ownMember) {
 
 func (m ownMember) machine(t *testing.T) *apptest.World {
 	w := apptest.NewWorld(t)
-	w.File(etcdhost.UnitFile, "# Written by hactl etcd. What is to differ: systemctl edit hactl-etcd.service\n[Service]\n"+
+	w.File(etcdmember.UnitFile, "# Written by hactl etcd. What is to differ: systemctl edit hactl-etcd.service\n[Service]\n"+
 		"ExecStart=/usr/bin/etcd --name=etcd-1 --advertise-client-urls=https://10.0.0.31:2379 --trusted-ca-file=/srv/pki/etcd/ca.crt --data-dir="+m.dir+"\n", 0o644)
 	w.File(m.dir+"/member/wal/0.wal", string(etcdtest.LogHead(m.Member, m.Cluster)), 0o600)
 	return w
@@ -173,9 +173,9 @@ func TestSaveOwnMemberRefused(t *testing.T) {
 			t.Errorf("%s: %+v", name, x)
 		}
 	}
-	client.File(etcdhost.UnitFile, "[Service]\n", 0o644)
+	client.File(etcdmember.UnitFile, "[Service]\n", 0o644)
 	_, err := node{own: &m.Owner}.ownSource(t.Context(), app.NewMachine(client.Ports(), false))
-	if x := app.Explain(err); !strings.Contains(x.What, etcdhost.Unit) {
+	if x := app.Explain(err); !strings.Contains(x.What, etcdmember.UnitName) {
 		t.Errorf("with a foreign unit: %+v", x)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -80,7 +80,7 @@ func podProcesses(ctx context.Context, m *app.Machine, component string) (pids [
 
 // unitProcesses returns the main processes of the units of etcd that run.
 func unitProcesses(ctx context.Context, m *app.Machine) (pids []int) {
-	for _, unit := range []string{etcdhost.Unit, "etcd.service"} {
+	for _, unit := range []string{etcdmember.UnitName, "etcd.service"} {
 		out, _ := m.Host.Probe(ctx, "systemctl", "show", "--property=MainPID", "--value", unit)
 		pid, _ := strconv.Atoi(strings.TrimSpace(string(out)))
 		// A unit can also run a script or a container engine.

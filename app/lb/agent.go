@@ -14,8 +14,8 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/localbalancer"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/listeners"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -74,7 +74,7 @@ func balancerNeeded(ctx context.Context, m *app.Machine) error {
 	}
 	m.ConnectRunning(ctx, "", "")
 	var cluster config.Cluster
-	if publish.FetchOwn(ctx, m.API, contact.BusyLimit, &cluster) != nil || cluster.APIBalancer != config.LocalBalancer {
+	if publish.FetchOwn(ctx, m.API, wait.Busy, &cluster) != nil || cluster.APIBalancer != config.LocalBalancer {
 		return nil
 	}
 	return phases.CodeUnsafe.Fault("kube-proxy uses the local balancer of this node",

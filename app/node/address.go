@@ -171,7 +171,7 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 		t.Records = unitFiles
 		t.Units = nil
 		if nodefiles.Any(ctx, m.Host, unit.File) {
-			t.Units = []string{etcdhost.Unit}
+			t.Units = []string{etcdmember.UnitName}
 		}
 		t.Service = func(ctx context.Context) (membership.Flags, error) { return etcdUnitFlags(ctx, m.Host) }
 	}

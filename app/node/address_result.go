@@ -10,8 +10,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/readdress"
-	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -62,7 +62,7 @@ func addressResult(ctx context.Context, m *app.Machine, t *readdress.Task) *Addr
 		return r
 	}
 	// The cluster may be down until the real run, so a dry run does not ask it.
-	if slices.Contains(c.Files, staticpod.Path(config.ManifestsDir, membership.PodName)) {
+	if slices.Contains(c.Files, staticpod.Path(config.ManifestsDir, etcdmember.PodName)) {
 		r.DryRun.Objects = append(r.DryRun.Objects, report.ObjectChange{Verb: "update", Kind: "etcd member", Name: t.Name})
 	}
 	for _, name := range readdress.ConfigMaps() {

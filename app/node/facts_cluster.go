@@ -62,7 +62,7 @@ func (s *survey) readCluster(ctx context.Context) {
 		s.Role = meant.Role
 	}
 	if s.Role == nodeinfo.None && meant.EtcdService && s.Etcd.HasData {
-		s.Role, s.unit = nodeinfo.EtcdHost, etcdhost.Unit
+		s.Role, s.unit = nodeinfo.EtcdHost, etcdmember.UnitName
 	}
 	if s.Role != nodeinfo.None {
 		s.unit = cmp.Or(s.unit, config.KubeletUnit)
@@ -132,7 +132,7 @@ func (s *survey) readEtcd(ctx context.Context, dataDir string) (ca string) {
 	pod := etcdmember.Pod()
 	var err error
 	if nodefiles.Any(ctx, files, unit.File, unit.BeforeRecovery) {
-		s.unit = etcdhost.Unit
+		s.unit = etcdmember.UnitName
 		s.member, err = etcdhost.UnitFlags(ctx, files)
 	} else {
 		s.member, err = pod.ReadFlags(ctx, files, pod.File)
@@ -164,8 +164,8 @@ func (s *survey) readEtcd(ctx context.Context, dataDir string) (ca string) {
 }
 
 func (s *survey) readEtcdVersion(ctx context.Context) {
-	program := nodefiles.Program(ctx, s.m.Host, membership.PodName, kubeletunit.ProgramDirs())
-	if s.unit != etcdhost.Unit || program == "" {
+	program := nodefiles.Program(ctx, s.m.Host, etcdmember.PodName, kubeletunit.ProgramDirs())
+	if s.unit != etcdmember.UnitName || program == "" {
 		return
 	}
 	service := etcdhost.Task{Host: s.m.Host, Runtime: etcdhost.Systemd, Program: program}

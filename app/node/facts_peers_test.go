@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/loadbalancer"
 )
 
@@ -25,7 +25,7 @@ func TestFactsOfDualStackKubelet(t *testing.T) {
 func TestFactsNameTheClientsOfEtcd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewWorld(t)
-		w.File(etcdhost.UnitFile, "", 0o644)
+		w.File(etcdmember.UnitFile, "", 0o644)
 		w.File("/proc/net/tcp", `  sl  local_address rem_address   st
    0: 0B00000A:094B 00000000:0000 0A
    1: 0B00000A:094B 0C00000A:C350 01

@@ -7,9 +7,8 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
-	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -18,7 +17,7 @@ func (s *survey) readEtcdTuning(ctx context.Context) {
 	var command, environ []string
 	switch {
 	case s.Etcd.StaticPod:
-		pod, err := staticpod.Read(ctx, s.m.Host, config.ManifestsDir, membership.PodName)
+		pod, err := staticpod.Read(ctx, s.m.Host, config.ManifestsDir, etcdmember.PodName)
 		if err != nil { // readEtcd has noted why
 			return
 		}
@@ -26,8 +25,8 @@ func (s *survey) readEtcdTuning(ctx context.Context) {
 		for _, variable := range staticpod.Main(pod).Env {
 			environ = append(environ, variable.Name+"="+variable.Value)
 		}
-	case s.unit == etcdhost.Unit:
-		command, environ = s.processOf(ctx, etcdhost.Unit)
+	case s.unit == etcdmember.UnitName:
+		command, environ = s.processOf(ctx, etcdmember.UnitName)
 	case s.Etcd.Service:
 		command, environ = s.processOf(ctx, etcdservice.Unit)
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -128,8 +128,10 @@ func TestRestoreInPlaceRefused(t *testing.T) {
 		"BrokenEtcd":  {own.saved, prints("/usr/bin/etcd", "", errBroken), phases.CodePreflight, "does not report its version"},
 		"NoSpace":     {own.saved, prints("df", full, nil), phases.CodeFailed, "has not enough space"},
 		"Expired":     {own.saved, func(*site) { time.Sleep(400 * 24 * time.Hour) }, phases.CodeUnsafe, "have expired"},
-		"HiddenUnit":  {own.saved, func(s *site) { s.unreadable = etcdhost.UnitFile }, phases.CodeFailed, "permission"},
-		"ForeignUnit": {own.saved, func(s *site) { s.File(etcdhost.UnitFile, "[Service]\n", 0o644) }, phases.CodeUnsafe, "hactl-etcd.service"},
+		"HiddenUnit":  {own.saved, func(s *site) { s.unreadable = etcdmember.UnitFile }, phases.CodeFailed, "permission"},
+		"ForeignUnit": {
+			own.saved, func(s *site) { s.File(etcdmember.UnitFile, "[Service]\n", 0o644) }, phases.CodeUnsafe, "hactl-etcd.service",
+		},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			s := own.host(t)

@@ -14,10 +14,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
 )
 
 const notShared = "will not know of this recovery"
@@ -180,7 +180,7 @@ func TestSharingTheRecord(t *testing.T) {
 		if err := share(s); !errors.Is(err, fs.ErrPermission) {
 			t.Errorf("without access to the data: %v", err)
 		}
-		s.File(etcdhost.UnitFile, "[Service]\n", 0o644)
+		s.File(etcdmember.UnitFile, "[Service]\n", 0o644)
 		if _, isFault := errors.AsType[*phases.Fault](share(s)); !isFault {
 			t.Error("a foreign unit is no failure")
 		}

@@ -19,9 +19,9 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -261,7 +261,7 @@ func newHosted(t *testing.T, version string) (h hosted) {
 
 func emptyHost(t *testing.T) *site {
 	m := apptest.NewEtcdWorld(t).Host("etcd-1", "10.0.0.31")
-	return newSite(m.World, m.Ports(), etcdhost.Unit)
+	return newSite(m.World, m.Ports(), etcdmember.UnitName)
 }
 
 // host returns its first host, on which etcd is stopped.

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
@@ -90,7 +91,7 @@ func (r *renderer) write(ctx context.Context, file string) error {
 		return r.kubeconfig(ctx, file)
 	case file == kubeletconf.FlagsFile:
 		return r.kubeletFlags(ctx)
-	case file == etcdhost.UnitFile:
+	case file == etcdmember.UnitFile:
 		return r.etcdUnit(ctx)
 	case strings.HasPrefix(file, units.Dir+"hactl-certs."):
 		timer := r.dry.RenewalTimer(&config.Cluster{CertificatesDir: r.task.CertDir}, "")
@@ -305,7 +306,7 @@ func (r *renderer) etcdUnit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.dry.Files.WriteFile(ctx, etcdhost.UnitFile, data, 0o644)
+	return r.dry.Files.WriteFile(ctx, etcdmember.UnitFile, data, 0o644)
 }
 
 // balancer writes the files of a control plane's load balancer, with the servers that the API names.

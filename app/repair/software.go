@@ -13,9 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/download"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/prepare"
@@ -41,8 +41,8 @@ func (s *session) preparation(c *config.Cluster) *prepare.Task {
 // programReaders are the units that fail without a program.
 var programReaders = map[string][]string{
 	"kubelet": {config.KubeletUnit}, "containerd": {repair.ContainerdUnit},
-	"kine": {nodefiles.KineUnit}, "etcd": {etcdhost.Unit},
-	"runc": {repair.AnyPod}, "containerd-shim-runc-v2": {repair.AnyPod},
+	"kine": {nodefiles.KineUnit}, "etcd": {etcdmember.UnitName},
+	"runc": {nodeinfo.AnyPod}, "containerd-shim-runc-v2": {nodeinfo.AnyPod},
 }
 
 // software returns the programs and the settings that the preparation has given this machine.

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app/internal/registries"
 	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/health"
@@ -38,7 +39,7 @@ func (x *session) reportTraps(ctx context.Context, s *health.Status) {
 		s.Findings = append(s.Findings, finding(phases.CodeFailed.Fault(
 			"the kubelet's configuration cannot be read", err, "correct it before the kubelet restarts")))
 	}
-	pod, err := staticpod.Read(ctx, files, config.ManifestsDir, membership.PodName)
+	pod, err := staticpod.Read(ctx, files, config.ManifestsDir, etcdmember.PodName)
 	if err != nil {
 		return
 	}

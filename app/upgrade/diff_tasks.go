@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/drift"
@@ -21,7 +22,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/phases/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -110,7 +110,7 @@ func driftTasks(ctx context.Context, m *app.Machine, s *configuring, to target) 
 	s.Balancing = m.Balancing(c, func() kube.API { return s.publish.API })
 	s.Balancing.Force, s.Balancing.KeepBackends = true, true
 	if unit, err := m.Host.ReadFile(ctx, loadbalancer.SyncFile); err == nil {
-		if command := units.Command(unit); len(command) > 0 {
+		if command := cmdline.OfUnit(unit); len(command) > 0 {
 			s.Balancing.Executable = func() (string, error) { return command[0], nil }
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/contact"
 )
 
 // Refresh gives this node the configuration that the cluster has.
@@ -97,7 +97,7 @@ func rolloutDue(ctx context.Context, a *app.App, out output) bool {
 	if err != nil {
 		return false
 	}
-	p, err := rollout.ReadPublished(ctx, m.API, contact.BusyLimit)
+	p, err := rollout.ReadPublished(ctx, m.API, wait.Busy)
 	if err != nil {
 		return false
 	}

@@ -22,6 +22,7 @@ const (
 
 // The files whose owners take their names from here.
 const (
+	// MaintenanceFile exists from the first change of a reboot or a stop until the end of the resume.
 	MaintenanceFile = own + "/maintenance.json"
 	CreationFile    = kubelet + "/hactl-unfinished"
 	AddressFile     = kubelet + "/hactl-address.yaml"
@@ -65,11 +66,17 @@ const (
 	// AppArmorFile has rules that every profile includes.
 	AppArmorFile = "/etc/apparmor.d/abstractions/base.d/hactl"
 
+	// KineBeforeMigration has the settings of kine once a migration has copied the data.
 	KineBeforeMigration = kubernetes + "/.kine.env.before-migration"
-	MovedOutManifest    = manifests + "/" + MovedOutName + ".yaml"
-	UncheckedFile       = kubelet + "/hactl-unchecked"
-	SuspectFile         = kubelet + "/hactl-suspect"
-	UnawaitedFile       = kubelet + "/hactl-unawaited"
+	// MovedOutManifest exists on a control plane whose member has left etcd, until its data is moved aside.
+	MovedOutManifest = manifests + "/" + MovedOutName + ".yaml"
+	// UncheckedFile exists on a node from before its creation or restart until it has passed a check, so
+	// that a run after a failed or an interrupted one does not find nothing to do.
+	UncheckedFile = kubelet + "/hactl-unchecked"
+	// SuspectFile exists on a node from a failed check right after its change until it has passed one.
+	SuspectFile = kubelet + "/hactl-suspect"
+	// UnawaitedFile marks all manifests together as not awaited, as earlier releases write it.
+	UnawaitedFile = kubelet + "/hactl-unawaited"
 
 	journal      = kubelet + "/hactl.yaml"
 	renewals     = kubernetes + "/tmp/" + RenewalPrefix + "*"
@@ -78,7 +85,8 @@ const (
 
 // The names of marks whose writers choose the directory, or add a part.
 const (
-	ResetName    = "hactl-reset.yaml"
+	ResetName = "hactl-reset.yaml"
+	// RotationName holds the node's stage of a CA rotation and, until the last one, the old and new keys.
 	RotationName = "rotation.json"
 	// RestoreName is in RestoreDir, which is in the directory of the data.
 	RestoreDir  = "backup-unfinished"
@@ -94,7 +102,9 @@ const (
 	// RemovedPrefix is in the name of the data of a member that has left a working cluster.
 	RemovedPrefix = "backup-removed-"
 
-	BeforeRecoverySuffix    = ".before-recovery"
+	BeforeRecoverySuffix = ".before-recovery"
+	// BeforeReplacementPrefix begins the name of the file with etcd's command line as it was before an
+	// unfinished replacement of its member. The kubelet and systemd ignore it.
 	BeforeReplacementPrefix = ".before-replacement-"
 	BalancerSuffix          = ".pending"
 )

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -112,14 +113,14 @@ func Made(ctx context.Context, files host.Files) bool {
 // Flags returns those of the timer's command.
 func Flags(ctx context.Context, files host.Files) []string {
 	service, _ := nodefiles.ReadIfExists(ctx, files, serviceFile)
-	return slices.DeleteFunc(units.Command(service), func(word string) bool { return !strings.HasPrefix(word, "--") })
+	return slices.DeleteFunc(cmdline.OfUnit(service), func(word string) bool { return !strings.HasPrefix(word, "--") })
 }
 
 // Recorded completes the input with what the unit on this machine has, which is the record
 // of it. It reports whether the phase is wanted.
 func (s *Setup) Recorded(ctx context.Context) bool {
 	unit, _ := nodefiles.ReadIfExists(ctx, s.Host, serviceFile)
-	if command := units.Command(unit); len(command) > 0 {
+	if command := cmdline.OfUnit(unit); len(command) > 0 {
 		s.Executable = func() (string, error) { return command[0], nil }
 		s.Metrics = strings.Join(units.Values(unit, "metrics-dir"), "")
 	}

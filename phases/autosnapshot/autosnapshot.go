@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -149,7 +150,7 @@ func Flags(ctx context.Context, h host.Host) []string {
 	if timer, err := h.Services().Status(ctx, unit+".timer"); err != nil || !timer.Active {
 		return nil
 	}
-	return slices.DeleteFunc(units.Command(service), func(word string) bool { return !strings.HasPrefix(word, "--") })
+	return slices.DeleteFunc(cmdline.OfUnit(service), func(word string) bool { return !strings.HasPrefix(word, "--") })
 }
 
 // Directory returns where the timer's service saves snapshots, "" without one.
@@ -195,7 +196,7 @@ func (s *Setup) keepCopy(ctx context.Context, u units.Scheduled) error {
 
 func (s *Setup) readUnit(ctx context.Context, file string) bool {
 	unit, _ := nodefiles.ReadIfExists(ctx, s.Host, file)
-	command := units.Command(unit)
+	command := cmdline.OfUnit(unit)
 	if len(command) == 0 {
 		return false
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/contact"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
@@ -52,7 +52,7 @@ func (t *Task) remove(ctx context.Context) error {
 	var pods []kube.Object
 	for _, namespace := range []string{own.Namespace, t.ordinaryJob().Namespace} {
 		var list corev1.PodList
-		if err := kube.Patient(t.API, contact.BusyLimit).List(ctx, &list, namespace, runLabel+"="+t.Setup.ID); err != nil {
+		if err := kube.Patient(t.API, wait.Busy).List(ctx, &list, namespace, runLabel+"="+t.Setup.ID); err != nil {
 			return err
 		}
 		for i := range list.Items {
@@ -70,7 +70,7 @@ func (t *Task) deleteAll(ctx context.Context, objects ...kube.Object) error {
 	group.SetLimit(mostWrites)
 	for _, obj := range objects {
 		group.Go(func() error {
-			return kube.Retry(ctx, t.API, contact.BusyLimit, kube.Title(obj), func(ctx context.Context) error {
+			return kube.Retry(ctx, t.API, wait.Busy, kube.Title(obj), func(ctx context.Context) error {
 				if err := t.API.Delete(ctx, obj); !apierrors.IsNotFound(err) {
 					return err
 				}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/contact"
 )
 
 // lapseLimit is how long Service default/kubernetes can list an API server that is gone: its lease
@@ -71,7 +70,7 @@ func (s *starter) dropLapsedServers(ctx context.Context) {
 // reachableServers returns the API servers that answer this machine directly, or else whichever
 // the endpoint leads to. The paths are those of the others.
 func (s *starter) reachableServers(ctx context.Context) (servers []apiServer, others []Path) {
-	servers, silent := s.askServers(ctx, min(contact.BusyLimit, s.patience()))
+	servers, silent := s.askServers(ctx, min(wait.Busy, s.patience()))
 	for _, server := range silent {
 		for _, kind := range []Kind{Kubelet, APIToPod} {
 			others = append(others, Path{Kind: kind, From: server.node}.with(Unchecked, "this machine does not reach that API server directly"))

@@ -94,7 +94,7 @@ func (t *Task) awaitedMember(ctx context.Context) *corev1.Pod {
 		pod, _ := staticpod.Read(ctx, t.Host, nodefiles.MigrationDir, "etcd") // without it, the data is left alone
 		return pod
 	}
-	for _, name := range []string{nodefiles.EtcdBeforeRecovery, nodefiles.BeforeReplacement + "etcd"} {
+	for _, name := range []string{state.BeforeRecoveryName, state.BeforeReplacementPrefix + "etcd"} {
 		if pod, err := staticpod.Read(ctx, t.Host, t.manifestDir(), name); err == nil {
 			return pod
 		}

@@ -145,7 +145,7 @@ func (t *Task) findConfs(ctx context.Context, f *found) error {
 				f.leave(p, "the identity of this machine, with which it can join again under its name; to remove it too: --forget-identity")
 			}
 		case p == profile.Dir: // see findHardening
-		case p == nodefiles.KineSettings, p == nodefiles.KineBeforeMigration: // phase datastore removes it
+		case p == nodefiles.KineSettings, p == state.KineBeforeMigration: // phase datastore removes it
 		case p != t.manifestDir() && p != path.Join(t.Dir, "tmp") && p != t.CertDir:
 			f.leave(p, foreign)
 		}
@@ -158,7 +158,7 @@ func (t *Task) findCerts(ctx context.Context, f *found) error {
 		return err
 	}
 	names := append(certNames(pairs), "sa.key", "sa.pub", "etcd")
-	names = append(names, nodefiles.RotationState, nodefiles.RotationKey, nodefiles.SignerCert)
+	names = append(names, state.RotationName, nodefiles.RotationKey, nodefiles.SignerCert)
 	names = append(names, atrest.FileName, atrest.HistoryName)
 	return t.findCertsIn(ctx, f, t.CertDir, names)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
@@ -313,11 +314,11 @@ func TestAgain(t *testing.T) {
 // take for its own.
 func TestResetMigration(t *testing.T) {
 	task, h, _ := plane(t, of(config.Postgres))
-	for _, file := range []string{nodefiles.KineBeforeMigration, nodefiles.MigrationDir + "/etcd.yaml"} {
+	for _, file := range []string{state.KineBeforeMigration, nodefiles.MigrationDir + "/etcd.yaml"} {
 		check(t, h.WriteFile(t.Context(), file, []byte(password), 0o600))
 	}
 	_, err := run(t, task, ResetPhase())
-	if check(t, err); nodefiles.Any(t.Context(), h, nodefiles.KineBeforeMigration, nodefiles.MigrationDir) {
+	if check(t, err); nodefiles.Any(t.Context(), h, state.KineBeforeMigration, nodefiles.MigrationDir) {
 		t.Error("files of the migration are left")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -24,7 +25,8 @@ func ResetPhase() phases.Phase[Task] {
 		},
 		Apply: func(ctx context.Context, t *Task) error {
 			kind, err := nodefiles.Datastore(ctx, t.Host)
-			if err := errors.Join(err, t.remove(ctx), t.Host.RemoveAll(ctx, nodefiles.KineBeforeMigration, nodefiles.MigrationDir)); err != nil {
+			if err := errors.Join(err, t.remove(ctx),
+				t.Host.RemoveAll(ctx, state.KineBeforeMigration, nodefiles.MigrationDir)); err != nil {
 				return err
 			}
 			if kind != config.SQLite {
@@ -68,5 +70,5 @@ func (t *Task) setAside(ctx context.Context) error {
 
 // Installed reports whether there is something for ResetPhase to remove.
 func Installed(ctx context.Context, files host.Files) bool {
-	return nodefiles.Any(ctx, files, unitFile, nodefiles.KineSettings, nodefiles.KineBeforeMigration, nodefiles.SQLiteFile)
+	return nodefiles.Any(ctx, files, unitFile, nodefiles.KineSettings, state.KineBeforeMigration, nodefiles.SQLiteFile)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -115,7 +116,7 @@ func MemberPhase() phases.Phase[Task] {
 		Name:    "member",
 		Title:   "set up the first etcd member, as a static pod or a service",
 		Flags:   []string{"data-dir", "runtime", "cri-socket", "image-repository", "etcd-arg"},
-		Writes:  []string{staticpod.Path(config.ManifestsDir, membership.PodName) + " or " + UnitFile, config.DefaultEtcdDir},
+		Writes:  []string{staticpod.Path(config.ManifestsDir, etcdmember.PodName) + " or " + etcdmember.UnitFile, config.DefaultEtcdDir},
 		Observe: observeFirst,
 		Apply:   applyFirst,
 	}

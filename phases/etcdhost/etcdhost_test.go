@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
@@ -42,7 +43,7 @@ func TestInit(t *testing.T) {
 			}
 		}
 		files := map[etcdhost.Runtime][]string{
-			etcdhost.Systemd: {etcdhost.UnitFile},
+			etcdhost.Systemd: {etcdmember.UnitFile},
 			etcdhost.StaticPod: {
 				manifest, "/etc/systemd/system/kubelet.service.d/20-hactl-etcd.conf", "/etc/hactl/etcd-kubelet.yaml",
 			},
@@ -65,7 +66,7 @@ func TestUnitHasTheFlagsOfItsProgram(t *testing.T) {
 		m := newWorld(t).machine(2, etcdhost.Systemd)
 		m.Handle("/usr/bin/etcd", func([]string) ([]byte, error) { return []byte("etcd Version: 3.5.24\n"), nil })
 		m.must(m.join(t.Context()).err)
-		unit, _ := m.ReadFile(t.Context(), etcdhost.UnitFile)
+		unit, _ := m.ReadFile(t.Context(), etcdmember.UnitFile)
 		if !strings.Contains(string(unit), "--experimental-initial-corrupt-check") || strings.Contains(string(unit), "--feature-gates") {
 			t.Errorf("etcd 3.5 would not start:\n%s", unit)
 		}
@@ -104,7 +105,7 @@ func TestJoinHostileMember(t *testing.T) {
 			if !errors.As(o.err, &fault) || fault.Exit != phases.CodeUnsafe || len(fault.Fixes) == 0 {
 				t.Errorf("a member %q at %q: %v", name, other, o.err)
 			}
-			for _, file := range []string{etcdhost.UnitFile, manifest} {
+			for _, file := range []string{etcdmember.UnitFile, manifest} {
 				if data, err := m.ReadFile(t.Context(), file); err == nil {
 					t.Errorf("a member %q at %q is in %s:\n%s", name, other, file, data)
 				}
@@ -168,7 +169,7 @@ func TestJoinTakenBack(t *testing.T) {
 		if !errors.As(o.err, &fault) || fault.Exit != phases.CodeTimeout || !o.undone {
 			t.Fatalf("%v, taken back: %v", o.err, o.undone)
 		}
-		if got := w.members(); got != "etcd-1 voter" || m.has(dataDir) || m.has(manifest) || m.has(etcdhost.UnitFile) {
+		if got := w.members(); got != "etcd-1 voter" || m.has(dataDir) || m.has(manifest) || m.has(etcdmember.UnitFile) {
 			t.Errorf("left behind: %s, data %v", got, m.has(dataDir))
 		}
 		m.idle = false
@@ -237,7 +238,7 @@ func TestRefusals(t *testing.T) {
 		"ForeignUnit": {
 			reason: "somebody else's service", run: (*machine).join, tells: "hactl did not write it",
 			prepare: func(w *world, m *machine) {
-				m.must(m.Memory.WriteFile(w.t.Context(), etcdhost.UnitFile, []byte("[Service]\n"), 0o644))
+				m.must(m.Memory.WriteFile(w.t.Context(), etcdmember.UnitFile, []byte("[Service]\n"), 0o644))
 			},
 		},
 	}
@@ -312,7 +313,10 @@ func TestSettle(t *testing.T) {
 		"Node":          {reason: "the kubelet is a cluster's", files: []string{kubelet, node}, code: phases.CodeUnsafe},
 		"NodeWithEtcd":  {reason: "a service leaves the kubelet alone", files: []string{etcdProgram, kubelet, node}, want: etcdhost.Systemd},
 		"Installed":     {reason: "it goes on as it began", files: []string{etcdProgram, kubelet, "/etc/systemd/system/kubelet.service.d/20-hactl-etcd.conf"}, want: etcdhost.StaticPod},
-		"InstalledElse": {reason: "it never changes by itself", files: []string{etcdProgram, etcdhost.UnitFile, kubelet}, forced: etcdhost.StaticPod, code: phases.CodeUnsafe},
+		"InstalledElse": {
+			reason: "it never changes by itself", files: []string{etcdProgram, etcdmember.UnitFile, kubelet},
+			forced: etcdhost.StaticPod, code: phases.CodeUnsafe,
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/capacity"
@@ -31,7 +32,8 @@ func JoinPhase() phases.Phase[Task] {
 		Flags: []string{"data-dir", "runtime", "cri-socket", "image-repository", "etcd-arg"},
 		Reads: []string{"member list and health of etcd"},
 		Writes: []string{
-			"member of etcd", staticpod.Path(config.ManifestsDir, membership.PodName) + " or " + UnitFile, config.DefaultEtcdDir,
+			"member of etcd", staticpod.Path(config.ManifestsDir, etcdmember.PodName) + " or " + etcdmember.UnitFile,
+			config.DefaultEtcdDir,
 		},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) { return t.own().Observe(ctx) },
 		Apply:   func(ctx context.Context, t *Task) error { return t.own().Apply(ctx) },

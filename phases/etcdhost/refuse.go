@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -25,7 +26,7 @@ func (t *Task) words() membership.Words {
 		Address: "--advertise-address ADDRESS", Directory: "--data-dir DIR",
 		MakeRoom: []string{aside.String()}, Actions: []nodeinfo.Action{aside},
 		Logs:     t.logs(),
-		PeerLogs: "journalctl -eu " + Unit + " there, or of a static pod: crictl ps -a --name etcd",
+		PeerLogs: "journalctl -eu " + etcdmember.UnitName + " there, or of a static pod: crictl ps -a --name etcd",
 		Reach: []string{
 			"name a member that runs, as https://ADDRESS:2379",
 			"open the ports 2379 and 2380 of the etcd hosts to this one",
@@ -57,13 +58,13 @@ func nodeOfCluster() error {
 }
 
 func foreignUnit() error {
-	return phases.CodeUnsafe.Fault(UnitFile+" is there, and hactl did not write it", nil,
-		"see what it does: systemctl cat "+Unit, "if it is not needed, move it away, "+sameAgain)
+	return phases.CodeUnsafe.Fault(etcdmember.UnitFile+" is there, and hactl did not write it", nil,
+		"see what it does: systemctl cat "+etcdmember.UnitName, "if it is not needed, move it away, "+sameAgain)
 }
 
 func unitFails(err error) error {
-	return phases.CodeFailed.Fault(Unit+" does not start", err,
-		"look at: journalctl -eu "+Unit, sameAgain)
+	return phases.CodeFailed.Fault(etcdmember.UnitName+" does not start", err,
+		"look at: journalctl -eu "+etcdmember.UnitName, sameAgain)
 }
 
 func (t *Task) otherMember(name, peer string) error {
@@ -110,7 +111,7 @@ func noCertificates(err error) error {
 // logs says where to find the logs of this host's etcd.
 func (t *Task) logs() []string {
 	if t.Runtime == Systemd {
-		return []string{"see what etcd says: journalctl -eu " + Unit}
+		return []string{"see what etcd says: journalctl -eu " + etcdmember.UnitName}
 	}
 	return []string{
 		"see what etcd says: crictl logs $(crictl ps -a --name etcd -q | head -1)",

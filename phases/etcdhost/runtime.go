@@ -38,7 +38,7 @@ var kubeletConf = path.Join(config.KubernetesDir, "kubelet.conf")
 // a service, a kubelet a static pod. Programs are searched in dirs. The error is a
 // *phases.Fault that says what the host lacks.
 func (t *Task) ChooseRuntime(ctx context.Context, forced Runtime, dirs []string) error {
-	t.Program = nodefiles.Program(ctx, t.Host, membership.PodName, dirs)
+	t.Program = nodefiles.Program(ctx, t.Host, etcdmember.PodName, dirs)
 	t.Kubelet = nodefiles.Program(ctx, t.Host, "kubelet", dirs)
 	have, err := t.Installed(ctx)
 	if err != nil {
@@ -66,7 +66,7 @@ func (t *Task) Installed(ctx context.Context) (Runtime, error) {
 	for _, f := range []struct {
 		file    string
 		runtime Runtime
-	}{{UnitFile, Systemd}, {dropIn, StaticPod}} {
+	}{{etcdmember.UnitFile, Systemd}, {dropIn, StaticPod}} {
 		_, err := t.Host.Stat(ctx, f.file)
 		if err == nil {
 			return f.runtime, nil
@@ -120,7 +120,7 @@ func (t *Task) source() etcdmember.Source {
 	if t.Runtime == Systemd {
 		return etcdmember.Unit()
 	}
-	return etcdmember.PodAt(staticpod.Path(t.Manifests, membership.PodName))
+	return etcdmember.PodAt(staticpod.Path(t.Manifests, etcdmember.PodName))
 }
 
 // file is the unit or the manifest.
@@ -151,12 +151,12 @@ func (t *Task) isRight(ctx context.Context, in etcd.Initial) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	data, err := t.Host.ReadFile(ctx, UnitFile)
+	data, err := t.Host.ReadFile(ctx, etcdmember.UnitFile)
 	if err != nil || !bytes.Equal(data, want) {
 		return false, ignoreMissing(err)
 	}
 	// A service that fails is reported by phase wait-etcd.
-	status, err := t.Host.Services().Status(ctx, Unit)
+	status, err := t.Host.Services().Status(ctx, etcdmember.UnitName)
 	return status.Enabled && (status.Active || status.Failed), err
 }
 

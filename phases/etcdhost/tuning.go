@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/shared/capacity"
 )
 
@@ -35,9 +36,9 @@ func (t *Task) tuning(ctx context.Context) (args []config.Arg) {
 // dropIns returns the text of the user's additions to the unit.
 func (t *Task) dropIns(ctx context.Context) string {
 	var text strings.Builder
-	dir, _ := t.Host.Stat(ctx, UnitFile+".d") // most hosts have none
+	dir, _ := t.Host.Stat(ctx, etcdmember.UnitFile+".d") // most hosts have none
 	for _, name := range dir.Names {
-		data, _ := t.Host.ReadFile(ctx, path.Join(UnitFile+".d", name))
+		data, _ := t.Host.ReadFile(ctx, path.Join(etcdmember.UnitFile+".d", name))
 		text.Write(data)
 	}
 	return text.String()

@@ -15,14 +15,8 @@ import (
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// Unit is the service that runs etcd where it is installed.
-const (
-	Unit     = etcdmember.UnitName
-	UnitFile = etcdmember.UnitFile
-)
-
 // unitHead is the first line of every unit that hactl writes.
-const unitHead = "# Written by hactl etcd. What is to differ: systemctl edit " + Unit
+const unitHead = "# Written by hactl etcd. What is to differ: systemctl edit " + etcdmember.UnitName
 
 // unit is the unit file. The service is not of type notify: etcd reports that it
 // is ready only when it has joined its cluster, and systemd would stop it if that
@@ -50,7 +44,7 @@ func (t *Task) unitOf(command []string) ([]byte, error) {
 // UnitFlags returns the flags of the unit's command line, nil if the unit
 // does not exist. It refuses a unit that hactl did not write.
 func UnitFlags(ctx context.Context, files host.Files) (membership.Flags, error) {
-	member, err := etcdmember.Unit().Read(ctx, files, UnitFile)
+	member, err := etcdmember.Unit().Read(ctx, files, etcdmember.UnitFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -69,20 +63,22 @@ func (t *Task) startUnit(ctx context.Context, in etcd.Initial) error {
 	if err != nil {
 		return err
 	}
-	if err := units.Start(ctx, t.Host, UnitFile, data); err != nil {
+	if err := units.Start(ctx, t.Host, etcdmember.UnitFile, data); err != nil {
 		return unitFails(err)
 	}
 	return nil
 }
 
-func (t *Task) stopUnit(ctx context.Context) error { return units.Remove(ctx, t.Host, UnitFile) }
+func (t *Task) stopUnit(ctx context.Context) error {
+	return units.Remove(ctx, t.Host, etcdmember.UnitFile)
+}
 
 // crashed returns why the member will not start, nil while it may.
 func (t *Task) crashed(ctx context.Context) error {
 	if t.Runtime != Systemd || t.Imagined {
 		return nil
 	}
-	return symptom.ServiceCrashed(ctx, t.Host, "etcd", Unit, 0, maxRestarts)
+	return symptom.ServiceCrashed(ctx, t.Host, "etcd", etcdmember.UnitName, 0, maxRestarts)
 }
 
 // maxRestarts is how often a member may end before it counts as broken.

@@ -208,7 +208,7 @@ func (u *Upgrade) write(ctx context.Context, command []string, tag string) error
 	if u.Runtime == Systemd {
 		unit, err := u.unitOf(command)
 		if err == nil {
-			err = units.Start(ctx, u.Host, UnitFile, unit)
+			err = units.Start(ctx, u.Host, etcdmember.UnitFile, unit)
 		}
 		return err
 	}

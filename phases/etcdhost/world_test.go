@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/host"
@@ -73,7 +74,7 @@ func (w *world) machine(n int, r etcdhost.Runtime) *machine {
 	}
 	m.Handle("/usr/bin/etcd", func([]string) ([]byte, error) { return []byte("etcd Version: 3.7.0\nGit SHA: x\n"), nil })
 	m.SetService(config.KubeletUnit, host.ServiceStatus{Exists: true})
-	m.HandleService(etcdhost.Unit, func(a host.ServiceAction) error {
+	m.HandleService(etcdmember.UnitName, func(a host.ServiceAction) error {
 		switch a {
 		case host.RestartService:
 			time.AfterFunc(time.Second, m.boot)
@@ -131,10 +132,10 @@ func (m *machine) WriteFile(ctx context.Context, path string, data []byte, perm 
 	case err != nil:
 	case path == manifest:
 		time.AfterFunc(time.Second, m.boot)
-	case path == etcdhost.UnitFile:
-		status, _ := m.Services().Status(ctx, etcdhost.Unit)
+	case path == etcdmember.UnitFile:
+		status, _ := m.Services().Status(ctx, etcdmember.UnitName)
 		status.Exists = true
-		m.SetService(etcdhost.Unit, status)
+		m.SetService(etcdmember.UnitName, status)
 	}
 	return err
 }
@@ -153,7 +154,7 @@ func (m *machine) flags(ctx context.Context) func(string) string {
 		m.must(yaml.UnmarshalStrict(data, pod))
 		return func(name string) string { v, _ := staticpod.Flag(pod, name); return v }
 	}
-	data, err := m.ReadFile(ctx, etcdhost.UnitFile)
+	data, err := m.ReadFile(ctx, etcdmember.UnitFile)
 	if err != nil {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -72,7 +73,7 @@ func (t *Task) unit(ctx context.Context, earlier []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if command := units.Command(earlier); len(command) > 0 && nodefiles.Any(ctx, t.Host, command[0]) {
+	if command := cmdline.OfUnit(earlier); len(command) > 0 && nodefiles.Any(ctx, t.Host, command[0]) {
 		hactl = command[0]
 	}
 	return units.Service{

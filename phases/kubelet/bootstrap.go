@@ -16,7 +16,6 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -60,7 +59,7 @@ func observeBootstrap(ctx context.Context, t *Task) (phases.State, error) {
 
 // answersHealthy asks again after a timeout: a kubelet that has just joined is busy.
 func (t *Task) answersHealthy(ctx context.Context, url string) bool {
-	return wait.For(ctx, contact.BusyLimit, wait.Condition{
+	return wait.For(ctx, wait.Busy, wait.Condition{
 		What: "the kubelet answers",
 		Check: func(ctx context.Context) (bool, string, error) {
 			err := t.Healthy(ctx, url)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -266,7 +267,7 @@ func (b *Balancer) CheckSyncUnit(ctx context.Context) error {
 	if err != nil || len(unit) == 0 || !b.Program.Balances() {
 		return err
 	}
-	command := strings.Join(units.Command(unit), " ")
+	command := strings.Join(cmdline.OfUnit(unit), " ")
 	same := fmt.Sprintf("sync %s --bind-port=%d --check=%s ", b.Program, b.Port, b.check)
 	hasSamePorts := strings.Join(units.Values(unit, "other-ports"), ",") == string(b.otherPorts())
 	if strings.Contains(command, same) && hasSamePorts || !strings.Contains(command, fmt.Sprintf("sync %s ", b.Program)) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -60,6 +61,6 @@ func followMove(ctx context.Context, m *Moved) error {
 	}
 	return Rebalance(ctx, m.Machine, Input{
 		OwnServer: own.String(), BindPort: uint16(port), OtherPorts: others, RouterID: router, Check: flag("check"),
-		VirtualIP: flag("virtual-ip"), Interface: flag("interface"), Unicast: slices.Contains(units.Command(unit), "--unicast"),
+		VirtualIP: flag("virtual-ip"), Interface: flag("interface"), Unicast: slices.Contains(cmdline.OfUnit(unit), "--unicast"),
 	}, servers)
 }

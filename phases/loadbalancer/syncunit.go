@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -47,7 +48,7 @@ type Unit struct {
 // is none.
 func SyncKubeconfig(ctx context.Context, files host.Files) string {
 	unit, _ := nodefiles.ReadIfExists(ctx, files, SyncFile)
-	for _, word := range units.Command(unit) {
+	for _, word := range cmdline.OfUnit(unit) {
 		if file, ok := strings.CutPrefix(word, "--kubeconfig="); ok {
 			return file
 		}
@@ -55,8 +56,8 @@ func SyncKubeconfig(ctx context.Context, files host.Files) string {
 	return ""
 }
 
-// grant is the right to follow the control planes.
-func grant() []kube.Object {
+// FollowerRights returns the objects that let the unit of a control plane read the list of API servers.
+func FollowerRights() []kube.Object {
 	role, binding := templates.Reader{
 		Name: "hactl:load-balancer", Namespace: metav1.NamespaceDefault,
 		Group: discoveryv1.GroupName, Resource: "endpointslices", Object: apiService, Watch: true,
@@ -87,7 +88,7 @@ func observeUnit(ctx context.Context, u *Unit) (phases.State, error) {
 		return phases.Missing, err
 	}
 	if u.API != nil {
-		if same, err := kube.MatchAll(ctx, u.API(), u.Limit, grant()...); err != nil || !same {
+		if same, err := kube.MatchAll(ctx, u.API(), u.Limit, FollowerRights()...); err != nil || !same {
 			return phases.Missing, err
 		}
 	}
@@ -109,7 +110,7 @@ func applyUnit(ctx context.Context, u *Unit) error {
 		return err
 	}
 	if u.API != nil {
-		if err := kube.PutAll(ctx, u.API(), u.Limit, grant()...); err != nil {
+		if err := kube.PutAll(ctx, u.API(), u.Limit, FollowerRights()...); err != nil {
 			return err
 		}
 	}

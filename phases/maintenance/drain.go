@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/drain"
@@ -58,7 +59,7 @@ func skipDrain(t *Task) string {
 }
 
 func evictForReboot(ctx context.Context, t *Task) error {
-	continued := nodefiles.Any(ctx, t.Host, NoteFile)
+	continued := nodefiles.Any(ctx, t.Host, state.MaintenanceFile)
 	if t.stopped(ctx) {
 		phases.Report(ctx, "an earlier run has taken the node out of service")
 		return nil
@@ -74,7 +75,7 @@ func evictForReboot(ctx context.Context, t *Task) error {
 	if n, unknown := t.node(ctx); unknown != nil || drain.Pending(n) {
 		return err // a resume must still lift the cordon
 	}
-	return errors.Join(err, t.Host.Remove(ctx, NoteFile))
+	return errors.Join(err, t.Host.Remove(ctx, state.MaintenanceFile))
 }
 
 func uncordon(ctx context.Context, t *Task) error {
@@ -83,5 +84,5 @@ func uncordon(ctx context.Context, t *Task) error {
 			return err
 		}
 	}
-	return t.Host.Remove(ctx, NoteFile)
+	return t.Host.Remove(ctx, state.MaintenanceFile)
 }

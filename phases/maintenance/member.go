@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/shared/membership"
 )
 
 // maxLag is how many entries a member may be behind and count as in sync: a busy cluster
@@ -79,7 +79,7 @@ func (t *Task) memberMayRun(ctx context.Context) bool {
 		s, err := t.Host.Services().Status(ctx, t.Unit)
 		return err != nil || !s.Failed
 	}
-	list, err := t.Pods.Runtime.Containers(ctx, cri.Filter{Namespace: "kube-system", Name: membership.PodName})
+	list, err := t.Pods.Runtime.Containers(ctx, cri.Filter{Namespace: "kube-system", Name: etcdmember.PodName})
 	return err != nil || len(list) == 0 || slices.ContainsFunc(list, func(c cri.Container) bool { return c.State != cri.Exited })
 }
 

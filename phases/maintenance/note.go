@@ -13,10 +13,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
-// NoteFile exists from the first change of a reboot or a stop until the end of the resume.
-const NoteFile = state.MaintenanceFile
-
-// Note is the content of NoteFile.
+// Note is the content of state.MaintenanceFile.
 type Note struct {
 	// BootID is that of the boot in which it was written.
 	BootID string `json:"bootID"`
@@ -44,12 +41,12 @@ func (n Note) MayBeOfRecovery() bool { return n.By != Maintenance }
 
 // ReadNote returns the zero Note if there is none.
 func ReadNote(ctx context.Context, files host.Files) (n Note, err error) {
-	data, err := nodefiles.ReadIfExists(ctx, files, NoteFile)
+	data, err := nodefiles.ReadIfExists(ctx, files, state.MaintenanceFile)
 	if err != nil || data == nil {
 		return n, err
 	}
 	if err := json.Unmarshal(data, &n); err != nil {
-		return Note{}, phases.CodeFailed.Fault(NoteFile+" is damaged", err).With(
+		return Note{}, phases.CodeFailed.Fault(state.MaintenanceFile+" is damaged", err).With(
 			nodeinfo.Here.Run("put the host back into service", "hactl node resume"))
 	}
 	return n, nil
@@ -84,5 +81,5 @@ func (t *Task) note(ctx context.Context, change func(*Note)) error {
 	if err != nil {
 		return err
 	}
-	return t.Host.WriteFile(ctx, NoteFile, data, 0o600)
+	return t.Host.WriteFile(ctx, state.MaintenanceFile, data, 0o600)
 }

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/replace"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
@@ -55,7 +55,7 @@ func ReloadPhases(files []string, from string) []phases.Phase[Task] {
 
 func (r *reload) preflight(ctx context.Context, t *Task) error {
 	unit, err := t.Host.Services().Status(ctx, t.Unit)
-	if err == nil && !unit.Active && !unit.Failed && nodefiles.Any(ctx, t.Host, NoteFile) {
+	if err == nil && !unit.Active && !unit.Failed && nodefiles.Any(ctx, t.Host, state.MaintenanceFile) {
 		return phases.CodeUnsafe.Fault("this machine is out of service, so nothing could try the files", nil).With(
 			nodeinfo.Here.Run("put it back into service first", "hactl node resume"))
 	}
@@ -135,7 +135,7 @@ func (r *reload) pods() []string {
 }
 
 func (t *Task) isEtcdHostMember(reader string) bool {
-	return t.Restarter == nil && t.Member != nil && (reader == membership.PodName || reader == t.Unit && reader != config.KubeletUnit)
+	return t.Restarter == nil && t.Member != nil && (reader == etcdmember.PodName || reader == t.Unit && reader != config.KubeletUnit)
 }
 
 func (r *reload) apply(ctx context.Context, t *Task) error {

@@ -133,7 +133,7 @@ func (t *JoinTask) put(ctx context.Context, in etcd.Initial) error {
 	if err := t.removePod(ctx); err != nil {
 		return err
 	}
-	return t.write(ctx, in)
+	return t.Write(ctx, in)
 }
 
 // removePod takes the manifest away, and ends the pod that the kubelet made of

@@ -103,14 +103,11 @@ func apply(ctx context.Context, t *Task) error {
 			return err
 		}
 	}
-	return t.write(ctx, t.initial())
+	return t.Write(ctx, t.initial())
 }
 
-// Write makes the data directory and the manifest of a member that begins with an initial cluster.
-func (t *Task) Write(ctx context.Context, in etcd.Initial) error { return t.write(ctx, in) }
-
-// write makes the data directory and then the manifest.
-func (t *Task) write(ctx context.Context, in etcd.Initial) error {
+// Write makes the data directory and then the manifest of a member that begins with an initial cluster.
+func (t *Task) Write(ctx context.Context, in etcd.Initial) error {
 	if err := t.Files.Mkdir(ctx, t.Cluster.Etcd.Local.DataDir, 0o700); err != nil {
 		return fmt.Errorf("make etcd's data directory: %w", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -84,7 +85,7 @@ func (t *Task) copy(ctx context.Context, name, peerURL, dataDir string) error {
 
 // flags returns those of the new etcd.
 func (t *Task) flags(ctx context.Context) (func(name string) string, error) {
-	flags, err := membership.ReadFlags(ctx, t.Host, Dir)
+	flags, err := membership.ReadFlags(ctx, t.Host, nodefiles.MigrationDir)
 	if err == nil && flags == nil {
 		err = fs.ErrNotExist
 	}
@@ -96,7 +97,7 @@ func (t *Task) flags(ctx context.Context) (func(name string) string, error) {
 
 // pull gets the image of etcd if this node lacks it.
 func (t *Task) pull(ctx context.Context) error {
-	pod, err := staticpod.Read(ctx, t.Host, Dir, membership.PodName)
+	pod, err := staticpod.Read(ctx, t.Host, nodefiles.MigrationDir, etcdmember.PodName)
 	if err != nil {
 		return err
 	}
@@ -159,7 +160,7 @@ func (t *Task) startEtcd(ctx context.Context) error {
 		if err := t.place(ctx); err != nil {
 			return err
 		}
-		data, err := t.Host.ReadFile(ctx, staticpod.Path(Dir, membership.PodName))
+		data, err := t.Host.ReadFile(ctx, staticpod.Path(nodefiles.MigrationDir, etcdmember.PodName))
 		if err != nil {
 			return err
 		}
@@ -176,12 +177,12 @@ func (t *Task) start(ctx context.Context) error {
 	if err == nil && !kubelet.Active && t.Serves(ctx) != nil {
 		// An interrupted run may have ended containers but not their pods. There, the next ones
 		// would start only after 10 s.
-		err = t.end(ctx, apiServer, membership.PodName)
+		err = t.end(ctx, apiServer, etcdmember.PodName)
 	}
 	if err != nil {
 		return err
 	}
-	etcd, server := symptom.NewWatch(t.Runtime, membership.PodName), symptom.NewWatch(t.Runtime, apiServer)
+	etcd, server := symptom.NewWatch(t.Runtime, etcdmember.PodName), symptom.NewWatch(t.Runtime, apiServer)
 	if err := t.Host.Services().Start(ctx, config.KubeletUnit); err != nil {
 		return err
 	}
@@ -219,7 +220,7 @@ func putBack(ctx context.Context, t *Task) error {
 		if err := services.Stop(ctx, config.KubeletUnit); err != nil {
 			return err
 		}
-		if err := errors.Join(t.end(ctx, apiServer, membership.PodName), t.Host.Remove(ctx, manifest)); err != nil {
+		if err := errors.Join(t.end(ctx, apiServer, etcdmember.PodName), t.Host.Remove(ctx, manifest)); err != nil {
 			return err
 		}
 		if err := t.Host.Rename(ctx, kept, nodefiles.KineSettings); err != nil {

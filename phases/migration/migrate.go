@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/capacity"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -25,10 +26,8 @@ import (
 )
 
 const (
-	// Dir has the manifest of etcd until the migration ends.
-	Dir = nodefiles.MigrationDir
 	// kept has the settings of kine meanwhile, once the data is copied.
-	kept = nodefiles.KineBeforeMigration
+	kept = state.KineBeforeMigration
 	// made is the directory, in the data directory of etcd, where new data is made, and member
 	// the entry that has all data.
 	made, member = "migration", "member"
@@ -86,7 +85,7 @@ type Source interface {
 }
 
 // manifest is that of etcd.
-var manifest = staticpod.Path(config.ManifestsDir, membership.PodName)
+var manifest = staticpod.Path(config.ManifestsDir, etcdmember.PodName)
 
 // Moved reports whether there is nothing to migrate, because the datastore of this node is etcd.
 func (t *Task) Moved(ctx context.Context) bool {
@@ -220,7 +219,7 @@ func FinishPhase() phases.Phase[Task] {
 					return err
 				}
 			}
-			return t.Host.RemoveAll(ctx, Dir, kept)
+			return t.Host.RemoveAll(ctx, nodefiles.MigrationDir, kept)
 		},
 	}
 }

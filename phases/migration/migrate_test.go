@@ -90,7 +90,8 @@ func newNode(t *testing.T) *node {
 	n := &node{Memory: hosttest.NewMemory(), t: t, runtime: critest.NewMemory(), fuse: 1000}
 	write := func(file, text string) { check(t, n.Memory.WriteFile(t.Context(), file, []byte(text), 0o600)) }
 	write(staticpod.Path(config.ManifestsDir, apiServer), "{}")
-	write(staticpod.Path(Dir, "etcd"), `{apiVersion: v1, kind: Pod, metadata: {name: etcd}, spec: {containers: [{name: etcd, image: etcd:1, command: [etcd,
+	write(staticpod.Path(nodefiles.MigrationDir, "etcd"), `{apiVersion: v1, kind: Pod, metadata: {name: etcd},
+		spec: {containers: [{name: etcd, image: etcd:1, command: [etcd,
 		--name=cp-1, --initial-advertise-peer-urls=https://10.0.0.11:2380, --data-dir=/var/lib/etcd]}]}}`)
 	check(t, n.Mkdir(t.Context(), config.DefaultEtcdDir, 0o700))
 	n.SetService(config.KubeletUnit, host.ServiceStatus{})
@@ -240,7 +241,8 @@ func TestKilled(t *testing.T) {
 				}
 				info, err := n.Stat(t.Context(), config.DefaultEtcdDir)
 				check(t, err)
-				if nodefiles.Any(t.Context(), n, Dir, nodefiles.SQLiteDir, units.Dir+nodefiles.KineUnit) || len(info.Names) != 1 {
+				if nodefiles.Any(t.Context(), n, nodefiles.MigrationDir, nodefiles.SQLiteDir, units.Dir+nodefiles.KineUnit) ||
+					len(info.Names) != 1 {
 					t.Errorf("change %d: files are left, in the data directory of etcd %v", i, info.Names)
 				}
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
@@ -76,7 +77,7 @@ func (t *Task) awaitMember(ctx context.Context) error {
 	peer, _, _ := strings.Cut(flags("initial-advertise-peer-urls"), ",")
 	crashed := func(context.Context) error { return nil }
 	if t.Service == nil {
-		crashed = symptom.NewWatch(t.Runtime, membership.PodName).Crashed
+		crashed = symptom.NewWatch(t.Runtime, etcdmember.PodName).Crashed
 	}
 	company := time.Now() // when the member was last not known to be cut off
 	return t.await(ctx, wait.Condition{What: "etcd lists the new peer URL", Check: func(ctx context.Context) (bool, string, error) {

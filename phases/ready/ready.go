@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -111,7 +112,7 @@ func (t *Task) components(ctx context.Context) ([]wait.Condition, error) {
 			return nil, phases.CodeFailed.Fault("the manifest of "+name+" cannot be read", err,
 				"write it with: hactl init phase "+manifestPhase(name))
 		}
-		if name == membership.PodName { // the first
+		if name == etcdmember.PodName { // the first
 			loading = symptom.NewLoading(t.Host, membership.PodFlags(pod)("data-dir"))
 		}
 		list = append(list, t.component(ctx, name, pod, loading))
@@ -143,7 +144,7 @@ func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod, load
 			if err == nil {
 				return true, "", nil
 			}
-			if dead := symptom.Dead(ctx, t.Runtime, name); name != membership.PodName && loading.Active() {
+			if dead := symptom.Dead(ctx, t.Runtime, name); name != etcdmember.PodName && loading.Active() {
 				before = dead // it cannot work without etcd
 			} else if dead.ID != before.ID {
 				if crash := symptom.Crashed(ctx, t.Runtime, dead); crash != nil {

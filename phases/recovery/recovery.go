@@ -120,7 +120,7 @@ func Phases() []phases.Phase[Task] {
 		},
 		{
 			Name: "restore", Title: "make a new etcd cluster with the data of this node",
-			Writes: []string{config.DefaultEtcdDir, staticpod.Path(config.ManifestsDir, membership.PodName)},
+			Writes: []string{config.DefaultEtcdDir, staticpod.Path(config.ManifestsDir, etcdmember.PodName)},
 			Skip:   (*Task).inPlace, Apply: restore,
 		},
 		{Name: "start-etcd", Title: "start etcd with the new data", Skip: (*Task).Done, Apply: startAgain},
@@ -240,7 +240,7 @@ func (t *Task) load(ctx context.Context) error {
 		return err
 	}
 	if !source.IsUnit { // a copy would start the old member while its data is replaced
-		if err := nodefiles.CheckManifests(ctx, t.Host, membership.PodName); err != nil {
+		if err := nodefiles.CheckManifests(ctx, t.Host, etcdmember.PodName); err != nil {
 			return err
 		}
 	}

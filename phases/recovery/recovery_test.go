@@ -23,6 +23,7 @@ import (
 	"github.com/hactl/hactl/etcd/peer"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/porttest"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/cri/critest"
@@ -293,7 +294,7 @@ func TestRecoverLater(t *testing.T) {
 		if err != nil || len(r.Kvs) != i+1 {
 			t.Fatalf("run %d: %v, %v", i, r, err)
 		}
-		check(t, n.WriteFile(t.Context(), staticpod.Path(config.ManifestsDir, nodefiles.EtcdBeforeRecovery), manifest, 0o600))
+		check(t, n.WriteFile(t.Context(), staticpod.Path(config.ManifestsDir, state.BeforeRecoveryName), manifest, 0o600))
 	}
 }
 

@@ -12,12 +12,12 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/symptom"
@@ -94,7 +94,7 @@ func start(ctx context.Context, t *Task) error {
 	}
 	crashed := func(ctx context.Context) error { return symptom.ServiceCrashed(ctx, t.Host, "etcd", t.service(), 0, 3) }
 	if t.Unit == "" {
-		crashed = symptom.NewWatch(t.Runtime, membership.PodName).Crashed
+		crashed = symptom.NewWatch(t.Runtime, etcdmember.PodName).Crashed
 	}
 	var now memberStates
 	var since time.Time // when this node's member began to run
@@ -172,7 +172,7 @@ func stop(ctx context.Context, t *Task) error {
 			return err
 		}
 		limit := grace
-		if component == membership.PodName {
+		if component == etcdmember.PodName {
 			limit = etcdGrace
 		}
 		if err := t.End(ctx, limit, pods...); err != nil {

@@ -43,7 +43,7 @@ func Backups(ctx context.Context, t *Task) ([]string, error) {
 	}
 	var list []string
 	for _, name := range slices.Backward(info.Names) {
-		if strings.HasPrefix(name, nodefiles.CertsBackup) {
+		if strings.HasPrefix(name, state.RenewalPrefix) {
 			list = append(list, path.Join(t.Backups, name))
 		}
 	}
@@ -82,7 +82,7 @@ func (t *Task) resume(ctx context.Context) error {
 	}
 	now := t.now().UTC()
 	for _, dir := range list {
-		began, err := time.Parse(stamp, strings.TrimPrefix(path.Base(dir), nodefiles.CertsBackup))
+		began, err := time.Parse(stamp, strings.TrimPrefix(path.Base(dir), state.RenewalPrefix))
 		if err != nil || now.Sub(began).Abs() > resumable {
 			continue
 		}
@@ -97,7 +97,7 @@ func (t *Task) resume(ctx context.Context) error {
 	}
 	t.resumed = false
 	for ; ; now = now.Add(time.Second) {
-		t.backup = path.Join(t.Backups, nodefiles.CertsBackup+now.Format(stamp))
+		t.backup = path.Join(t.Backups, state.RenewalPrefix+now.Format(stamp))
 		if !slices.Contains(list, t.backup) {
 			return nil
 		}

@@ -118,7 +118,7 @@ func (t *Task) waitsForOther(ctx context.Context, component string) bool {
 }
 
 func (t *Task) examineComponent(ctx context.Context, component string, files []File, causes findings) *finding {
-	if causes.explain(component) || causes.explain(AnyPod) || t.pod(ctx, component) == nil {
+	if causes.explain(component) || causes.explain(nodeinfo.AnyPod) || t.pod(ctx, component) == nil {
 		return nil
 	}
 	restart := func(ctx context.Context) error { return t.restartComponent(ctx, component) }
@@ -314,7 +314,7 @@ func (t *Task) awaitComponent(ctx context.Context, component string) error {
 // settle waits for the components that the remedies so far should have brought up.
 func (t *Task) settle(ctx context.Context, o phases.Options, left findings) {
 	cannotStart := func(f *finding) bool { return f.Kind == nodeinfo.KindAddress }
-	if left.explain(AnyPod) || len(t.components()) == 0 || slices.ContainsFunc(left, cannotStart) {
+	if left.explain(nodeinfo.AnyPod) || len(t.components()) == 0 || slices.ContainsFunc(left, cannotStart) {
 		return
 	}
 	_ = t.run(ctx, o, "wait", "wait for the static pods", func(ctx context.Context) error {

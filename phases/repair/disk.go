@@ -59,8 +59,8 @@ func (t *Task) examineDisks(ctx context.Context) (list findings) {
 		add(nodefiles.SQLiteDir, nodefiles.KineUnit, roster.APIServer)
 	}
 	if t.RunsPods() {
-		add(t.containerdRoot(ctx), ContainerdUnit, AnyPod)
-		add(t.Kubelet.RootDir, config.KubeletUnit, AnyPod)
+		add(t.containerdRoot(ctx), ContainerdUnit, nodeinfo.AnyPod)
+		add(t.Kubelet.RootDir, config.KubeletUnit, nodeinfo.AnyPod)
 		add(config.KubernetesDir)
 	}
 	byMount := map[string]*finding{}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
@@ -356,7 +357,7 @@ func (t *Task) serviceFiles(ctx context.Context) (list []File) {
 	}
 	add(nodeinfo.Write, "hactl-certs.service", "hactl-certs.timer")
 	reschedule := nodeinfo.Schedule
-	if len(units.Command([]byte(t.text(ctx, state.KeylessUnitFile)))) > 0 {
+	if len(cmdline.OfUnit([]byte(t.text(ctx, state.KeylessUnitFile)))) > 0 {
 		reschedule = nodeinfo.Write
 	}
 	add(reschedule, "hactl-snapshots.service", "hactl-snapshots.timer")

@@ -103,7 +103,7 @@ func isFlannel(p cri.Sandbox) bool {
 }
 
 func (t *Task) examinePodNetwork(ctx context.Context, causes findings) (list findings) {
-	if !t.IsNode() || causes.explain(AnyPod) {
+	if !t.IsNode() || causes.explain(nodeinfo.AnyPod) {
 		return nil
 	}
 	leases := t.leases(ctx)

@@ -78,17 +78,14 @@ func (t *Task) Units(ctx context.Context) (list []string) {
 func (t *Task) dependents(unit string) []string {
 	switch unit {
 	case t.runtimeUnit():
-		return []string{unit, config.KubeletUnit, AnyPod}
+		return []string{unit, config.KubeletUnit, nodeinfo.AnyPod}
 	case config.KubeletUnit:
-		return []string{unit, AnyPod}
+		return []string{unit, nodeinfo.AnyPod}
 	case nodefiles.KineUnit:
 		return []string{unit, roster.APIServer}
 	}
 	return []string{unit}
 }
-
-// AnyPod stands for all pods among what a finding breaks.
-const AnyPod = nodeinfo.AnyPod
 
 // masks returns the links to /dev/null that keep a unit from starting.
 func (t *Task) masks(ctx context.Context, unit string) (links []string) {

@@ -78,7 +78,7 @@ func (t *Task) examineEtcdData(ctx context.Context, causes findings) *finding {
 	}
 	f.breaking(t.etcdName(), roster.APIServer, controllerManager, scheduler)
 	// A new member needs its certificates, and a kubelet that starts it.
-	if causes.explain(t.etcdName()) || causes.explain(AnyPod) {
+	if causes.explain(t.etcdName()) || causes.explain(nodeinfo.AnyPod) {
 		return f.with(nodeinfo.Rebuild, nil)
 	}
 	return f.with(nodeinfo.Rebuild, t.replaceMember)

@@ -50,12 +50,12 @@ func (t *Task) machine() membership.Machine {
 	switch {
 	case t.Imagined:
 	case t.isPod():
-		watch := symptom.NewWatch(t.Runtime, membership.PodName)
+		watch := symptom.NewWatch(t.Runtime, etcdmember.PodName)
 		m.Crashed = watch.Crashed
-		m.Restart = func(ctx context.Context) error { return t.Restart(ctx, membership.PodName, watch) }
+		m.Restart = func(ctx context.Context) error { return t.Restart(ctx, etcdmember.PodName, watch) }
 	default:
 		m.Crashed = func(ctx context.Context) error {
-			return symptom.ServiceCrashed(ctx, t.Host, membership.PodName, path.Base(t.File), 0, maxExits)
+			return symptom.ServiceCrashed(ctx, t.Host, etcdmember.PodName, path.Base(t.File), 0, maxExits)
 		}
 	}
 	return m

@@ -102,7 +102,7 @@ func (t *Task) Found(ctx context.Context) bool { return nodefiles.Any(ctx, t.Hos
 // load reads File, and refuses a member that this machine does not have.
 func (t *Task) load(ctx context.Context) error {
 	if t.isPod() { // a copy would start the old member again
-		if err := nodefiles.CheckManifests(ctx, t.Host, membership.PodName); err != nil {
+		if err := nodefiles.CheckManifests(ctx, t.Host, etcdmember.PodName); err != nil {
 			return err
 		}
 	}

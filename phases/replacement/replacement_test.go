@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri/critest"
 	"github.com/hactl/hactl/phases/port/host"
@@ -41,7 +42,7 @@ func newTask(t *testing.T, now string, cluster etcd.Cluster) *Task {
 	t.Helper()
 	h := hosttest.NewMemory()
 	task := &Task{
-		Node: staticpods.Node{Host: h, Name: "cp-1"}, File: staticpod.Path(config.ManifestsDir, membership.PodName), Member: "cp-1",
+		Node: staticpods.Node{Host: h, Name: "cp-1"}, File: staticpod.Path(config.ManifestsDir, etcdmember.PodName), Member: "cp-1",
 		Endpoints: []string{"https://10.0.0.12:2379"},
 		Dial: func(string, string) membership.Dial {
 			return func(context.Context, []string) (etcd.Cluster, func() error, error) {

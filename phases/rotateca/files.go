@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -140,7 +141,7 @@ func (e *editor) signingKey(ctx context.Context, file string, data []byte) ([]by
 
 func cannotReplace(file string, k Key, s side) error {
 	return phases.CodeFailed.Fault(fmt.Sprintf("%s cannot be replaced: this host lacks the %s key %q", file, s, k), nil,
-		"copy "+nodefiles.RotationState+" from another control plane, and run the same command again")
+		"copy "+state.RotationName+" from another control plane, and run the same command again")
 }
 
 // leaf returns a certificate and its key as the stage needs them.

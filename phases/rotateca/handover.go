@@ -73,7 +73,7 @@ func newSecrets() *secrets {
 
 // adopt prepares the state for a rotation that this host has not seen yet.
 func (t *Task) adopt(ctx context.Context) (err error) {
-	t.state = state{Data: t.record.Data, Secrets: newSecrets(), EarlierCAs: t.state.clusterCAs()}
+	t.state = localState{Data: t.record.Data, Secrets: newSecrets(), EarlierCAs: t.state.clusterCAs()}
 	switch fit, _ := t.filesFit(ctx); {
 	case fit && t.stage() == withdraw:
 		return nil // nothing to undo, and the secret may be lost

@@ -31,7 +31,7 @@ func Ended(ctx context.Context, h host.Host, certDir string) time.Time {
 }
 
 // clusterCAs returns EarlierCAs with the hashes of both sides of this rotation, if it changes that CA.
-func (s state) clusterCAs() []string {
+func (s localState) clusterCAs() []string {
 	hashes := slices.Clone(s.EarlierCAs)
 	p, err := parsePlan(s.Data[planField])
 	if err != nil { // the host has seen no rotation

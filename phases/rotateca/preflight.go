@@ -12,8 +12,8 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/rotation"
 )
@@ -86,7 +86,7 @@ func (t *Task) findRotation(ctx context.Context) error {
 
 // endedRecently tells a repeated command from one that is meant for a rotation which never began.
 func (t *Task) endedRecently(ctx context.Context) bool {
-	info, err := t.Host.Stat(ctx, t.file(nodefiles.RotationState))
+	info, err := t.Host.Stat(ctx, t.file(state.RotationName))
 	return err == nil && t.Now().Sub(info.Changed) < 24*time.Hour
 }
 

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
-// state is what a host keeps of a rotation. It stays afterwards, without Secrets.
-type state struct {
+// localState is what a host keeps of a rotation. It stays afterwards, without Secrets.
+type localState struct {
 	// Data is that of the cluster's record.
 	Data  map[string]string `json:"data"`
 	Stage stage             `json:"stage"`
@@ -52,10 +53,10 @@ type redo struct {
 
 func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
-func (s state) unfinished() bool { return s.Secrets != nil }
+func (s localState) unfinished() bool { return s.Secrets != nil }
 
 func (t *Task) readState(ctx context.Context) error {
-	file := t.file(nodefiles.RotationState)
+	file := t.file(state.RotationName)
 	data, err := nodefiles.ReadIfExists(ctx, t.Host, file)
 	if err == nil && data != nil {
 		err = json.Unmarshal(data, &t.state)
@@ -88,7 +89,7 @@ func (t *Task) saveState(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.Host.WriteFile(ctx, t.file(nodefiles.RotationState), data, 0o600)
+	return t.Host.WriteFile(ctx, t.file(state.RotationName), data, 0o600)
 }
 
 // replay writes the files of Redo.

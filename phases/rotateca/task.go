@@ -113,7 +113,7 @@ type Task struct {
 	api    kube.API
 	record *rotation.Record // nil without a rotation
 	plan   *plan
-	state  state
+	state  localState
 	layout layout
 	result Result
 }

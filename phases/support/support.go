@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/secret"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -58,10 +59,10 @@ func (m Machine) Collect(ctx context.Context, given ...Source) nodeinfo.Support 
 	var r nodeinfo.Support
 	for i, s := range sources {
 		if err := failures[i]; err != nil && !errors.Is(err, fs.ErrNotExist) {
-			r.Notes = append(r.Notes, s.Name+": "+phases.Foreign(Redact(err.Error(), known...)))
+			r.Notes = append(r.Notes, s.Name+": "+phases.Foreign(secret.Hide(err.Error(), known...)))
 		}
 		if texts[i] != "" {
-			r.Files = append(r.Files, nodeinfo.File{Name: s.Name, Text: Redact(tail(texts[i]), known...)})
+			r.Files = append(r.Files, nodeinfo.File{Name: s.Name, Text: secret.Hide(tail(texts[i]), known...)})
 		}
 	}
 	return r

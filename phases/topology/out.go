@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
@@ -29,7 +30,7 @@ const leftName = state.MovedOutName
 // Left is the path of that manifest.
 var Left = staticpod.Path(config.ManifestsDir, leftName)
 
-var manifest = staticpod.Path(config.ManifestsDir, membership.PodName)
+var manifest = staticpod.Path(config.ManifestsDir, etcdmember.PodName)
 
 // OutPhases are those of etcd move out, in order.
 func OutPhases() []phases.Phase[Task] {
@@ -94,7 +95,7 @@ func (t *Task) AwaitPodGone(ctx context.Context) error {
 	return wait.For(ctx, t.Timeouts.ControlPlane, wait.Condition{
 		What: "the kubelet has stopped etcd",
 		Check: func(ctx context.Context) (bool, string, error) {
-			pods, err := t.Pods(ctx, membership.PodName)
+			pods, err := t.Pods(ctx, etcdmember.PodName)
 			for _, p := range pods {
 				if p.Ready {
 					return false, "its pod still runs", nil

@@ -28,8 +28,6 @@ const (
 	// AnswerLimit is the timeout of the handshake and the answer. It suffices for a balancer that
 	// takes two seconds to detect a dead control plane and chooses another one.
 	AnswerLimit = wait.Prompt
-	// BusyLimit is wait.Busy.
-	BusyLimit = wait.Busy
 )
 
 // Dial makes a connection, as net.Dialer does.

@@ -17,17 +17,12 @@ import (
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-const (
-	// PodName is the name of etcd's static pod and of its manifest.
-	PodName = etcdmember.PodName
-)
-
 // Pod returns the static pod of a member with that initial cluster. The extra
 // flags override its own. It may take limit to start.
 func Pod(s etcd.Setup, image string, in etcd.Initial, extra []config.Arg, limit time.Duration) staticpod.Pod {
 	s.Version = cmp.Or(s.Version, roster.Tag(image))
 	return staticpod.Pod{
-		Name: PodName, Image: image, Command: staticpod.Command(PodName, s.Flags(in), extra),
+		Name: etcdmember.PodName, Image: image, Command: staticpod.Command(etcdmember.PodName, s.Flags(in), extra),
 		Mounts: []staticpod.Mount{
 			staticpod.Same("etcd-data", s.DataDir, false, corev1.HostPathDirectoryOrCreate),
 			staticpod.Same("etcd-certs", s.CertDir, false, corev1.HostPathDirectoryOrCreate),
@@ -55,7 +50,7 @@ func WordFlags(words []string) Flags {
 
 // ReadFlags reads those of the manifest in a directory, nil if there is none.
 func ReadFlags(ctx context.Context, files staticpod.Files, dir string) (Flags, error) {
-	pod := etcdmember.PodAt(staticpod.Path(dir, PodName))
+	pod := etcdmember.PodAt(staticpod.Path(dir, etcdmember.PodName))
 	return pod.ReadFlags(ctx, files, pod.File)
 }
 

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -18,13 +17,8 @@ const (
 	SQLiteFile   = SQLiteDir + "/state.db"
 )
 
-// What a migration from kine to etcd has until it ends.
-const (
-	// KineBeforeMigration has the settings of kine once the data is copied.
-	KineBeforeMigration = state.KineBeforeMigration
-	// MigrationDir has the manifest of etcd.
-	MigrationDir = "/var/lib/hactl/migration"
-)
+// MigrationDir has the manifest of etcd until a migration from kine ends.
+const MigrationDir = "/var/lib/hactl/migration"
 
 // Datastore returns the kind of datastore that this node has instead of etcd, "" if it has
 // none.

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -44,10 +43,6 @@ func Manifests() []string {
 	return files
 }
 
-// CertsBackup begins the names of the directories in /etc/kubernetes/tmp that hold
-// the certificates and keys that a renewal has replaced.
-const CertsBackup = state.RenewalPrefix
-
 // KubeconfigNames returns the file names of the kubeconfigs that init and join
 // write (kubeadm v1.37 cmd/kubeadm/app/constants).
 func KubeconfigNames() []string {
@@ -56,14 +51,6 @@ func KubeconfigNames() []string {
 		"controller-manager.conf", "scheduler.conf",
 	}
 }
-
-// EtcdBeforeRecovery is the name of the manifest of etcd as it was before a recovery that is
-// not finished. The kubelet ignores files whose names begin with a dot.
-const EtcdBeforeRecovery = state.BeforeRecoveryName
-
-// BeforeReplacement begins the name of the file with etcd's command line as it was before a
-// replacement of its member that is not finished. The kubelet and systemd ignore it.
-const BeforeReplacement = state.BeforeReplacementPrefix
 
 // Conf returns the path of a kubeconfig ("admin.conf") of this node.
 func Conf(name string) string { return path.Join(config.KubernetesDir, name) }

@@ -29,7 +29,8 @@ var (
 	authentication string
 )
 
-func allFiles() []host.Content {
+// AllFiles returns the files of the profile, whether or not a cluster uses them.
+func AllFiles() []host.Content {
 	return []host.Content{
 		{Path: auditPolicyFile, Data: []byte(auditPolicy)},
 		{Path: admissionFile, Data: []byte(admission)},
@@ -39,14 +40,14 @@ func allFiles() []host.Content {
 
 // Files returns those of the profile's files that the API server's arguments name.
 func Files(c *config.Cluster) []host.Content {
-	return slices.DeleteFunc(allFiles(), func(f host.Content) bool {
+	return slices.DeleteFunc(AllFiles(), func(f host.Content) bool {
 		return !slices.ContainsFunc(c.APIServer.ExtraArgs, func(a config.Arg) bool { return a.Value == f.Path })
 	})
 }
 
 // FileNames returns the names of all files that hactl may have written into Dir.
 func FileNames() (names []string) {
-	for _, f := range allFiles() {
+	for _, f := range AllFiles() {
 		names = append(names, path.Base(f.Path))
 	}
 	return names

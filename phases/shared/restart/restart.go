@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
@@ -57,7 +58,7 @@ type Restarter struct {
 }
 
 const (
-	etcdPod    = membership.PodName
+	etcdPod    = etcdmember.PodName
 	apiServer  = "kube-apiserver"
 	controller = "kube-controller-manager"
 	scheduler  = "kube-scheduler"

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -13,7 +14,7 @@ import (
 // and today's sandbox. Only lines that are still as hactl wrote them change, so manual
 // changes stay.
 func migrate(name string, data []byte, program string) []byte {
-	command, text := Command(data), string(data)
+	command, text := cmdline.OfUnit(data), string(data)
 	replace := func(old Setting, with ...Setting) {
 		text = strings.Replace(text, "\n"+lines(old), "\n"+lines(with...), 1)
 	}
@@ -58,7 +59,7 @@ func equivalent(have []byte, want host.Content) bool {
 	if bytes.Equal(have, want.Data) || path.Base(want.Path) == certsTimer && bytes.Equal(shortenJitter(have), want.Data) {
 		return true
 	}
-	command := Command(have)
+	command := cmdline.OfUnit(have)
 	return len(command) > 0 && command[0] != Program &&
 		bytes.Equal(migrate(path.Base(want.Path), have, command[0]), want.Data)
 }

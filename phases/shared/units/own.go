@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -36,7 +37,7 @@ func ListOwn(ctx context.Context, files host.Files) ([]Own, error) {
 		if err != nil {
 			return nil, err
 		}
-		if command := Command(data); len(command) > 1 && command[1] == u.verb {
+		if command := cmdline.OfUnit(data); len(command) > 1 && command[1] == u.verb {
 			list = append(list, Own{Name: u.name, Program: command[0], Trigger: u.trigger, data: data})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -22,7 +23,7 @@ func Start(ctx context.Context, h host.Host, file string, data []byte) error {
 // writeUnit writes a unit file. If the unit runs Program, that is brought up to date first:
 // an older copy may not know the flags.
 func writeUnit(ctx context.Context, h host.Host, file string, data []byte) error {
-	if command := Command(data); len(command) > 0 && command[0] == Program {
+	if command := cmdline.OfUnit(data); len(command) > 0 && command[0] == Program {
 		if err := update(ctx, h); err != nil {
 			return err
 		}

@@ -184,17 +184,13 @@ func quote(word string) string {
 // Values returns the values of a flag in the command of a unit file that Render made.
 func Values(file []byte, flag string) []string {
 	var list []string
-	for _, word := range Command(file) {
+	for _, word := range cmdline.OfUnit(file) {
 		if value, ok := strings.CutPrefix(word, "--"+flag+"="); ok {
 			list = append(list, value)
 		}
 	}
 	return list
 }
-
-// Command returns the words of ExecStart in a unit file that Render made,
-// nil if there is none.
-func Command(file []byte) []string { return cmdline.OfUnit(file) }
 
 // SetFlag returns a unit file that Render made with another value of a flag ("--name=value")
 // on its command line, or without the flag if the value is "". A value needs no quotes, or

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/phases/shared/units"
@@ -43,7 +44,7 @@ func TestCommand(t *testing.T) {
 			if (err != nil) != c.fails {
 				t.Fatalf("%s: %v, want an error: %v", c.reason, err, c.fails)
 			}
-			if got := units.Command(data); !c.fails && !slices.Equal(got, c.words) {
+			if got := cmdline.OfUnit(data); !c.fails && !slices.Equal(got, c.words) {
 				t.Errorf("%s: %q, want %q in\n%s", c.reason, got, c.words, data)
 			}
 		})
@@ -116,7 +117,7 @@ func FuzzCommand(f *testing.F) {
 		if strings.Contains(word, "/tmp/") {
 			lines-- // PrivateTmp
 		}
-		if got := units.Command(data); !slices.Equal(got, []string{"/usr/bin/etcd", word}) || strings.Count(string(data), "\n") != lines {
+		if got := cmdline.OfUnit(data); !slices.Equal(got, []string{"/usr/bin/etcd", word}) || strings.Count(string(data), "\n") != lines {
 			t.Errorf("%q became %q in\n%s", word, got, data)
 		}
 	})

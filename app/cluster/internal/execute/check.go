@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -35,7 +36,7 @@ func (x *executor) beforeChanges(ctx context.Context) error {
 	var problems failure.List
 	fleet.Each(x.fleet.Select(final.Ready), func(h *fleet.Host) {
 		mark := func() error {
-			return write(ctx, h, plan.UncheckedFile, x.plan.UncheckedMark())
+			return write(ctx, h, state.UncheckedFile, x.plan.UncheckedMark())
 		}
 		if h.Name == final.Host {
 			problems.Add(h.Name, x.persist(ctx, h.Name, mark))
@@ -143,9 +144,9 @@ func (x *executor) checkAll(ctx context.Context, s step.Step) error {
 
 func (x *executor) markChecked(ctx context.Context, nodes []string) {
 	fleet.Each(x.fleet.Select(nodes), func(h *fleet.Host) {
-		remove := []string{"rm", "-f", plan.UncheckedFile}
+		remove := []string{"rm", "-f", state.UncheckedFile}
 		if slices.Contains(x.plan.Suspects, h.Name) {
-			remove = append(remove, plan.SuspectFile)
+			remove = append(remove, state.SuspectFile)
 		}
 		_, _ = h.Run(ctx, fleet.Call{Argv: remove}) // if it stays, the next run checks again
 	})

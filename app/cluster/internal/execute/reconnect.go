@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -97,7 +98,7 @@ func (x *executor) endpointWorks(ctx context.Context, s step.Stage) bool {
 	})
 	if err != nil && ctx.Err() == nil {
 		for _, t := range s.Tasks {
-			x.miss(t.Host, err, append([]string{"first bring the endpoint back; " + view.LostEndpointFix}, t.Mend...))
+			x.miss(t.Host, err, append([]string{"first bring the endpoint back; " + survival.LostEndpointFix}, t.Mend...))
 		}
 	}
 	return err == nil

@@ -11,11 +11,11 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // maxTurns is how often the cluster may name one host in a run. The longest rotation has three
@@ -71,7 +71,7 @@ func (r *rotator) next() (list []step.Task, err error) {
 	if len(list) == 0 {
 		return nil, phases.CodeFailed.Fault("it is the turn of hosts that the file does not list",
 			errors.New(phases.Foreign(report.Names(unknown, report.Most))),
-			"add them to the file, or "+advice.AfterLogin(remote.Quote(lastStep(r.Tasks[0]).Command...)))
+			"add them to the file, or "+advice.AfterLogin(shell.Quote(lastStep(r.Tasks[0]).Command...)))
 	}
 	return append(list, r.Tasks[0]), nil
 }

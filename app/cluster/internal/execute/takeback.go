@@ -8,10 +8,10 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -42,7 +42,7 @@ func (x *executor) takeBack(ctx context.Context, failed error) error {
 func (x *executor) markSuspects(ctx context.Context, nodes []string) {
 	x.disproved.Store(true)
 	fleet.Each(x.fleet.Select(nodes), func(h *fleet.Host) {
-		_ = write(ctx, h, plan.SuspectFile, []byte("Pods did not work after the last change of this node.\n")) // the run fails anyway
+		_ = write(ctx, h, state.SuspectFile, []byte("Pods did not work after the last change of this node.\n")) // the run fails anyway
 	})
 }
 

@@ -12,10 +12,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 //go:embed workers.yaml
@@ -62,7 +62,7 @@ func Ansible(s *spec.Spec) (map[string][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		vars.SSHArgs = remote.Quote("-F", file)
+		vars.SSHArgs = shell.Quote("-F", file)
 	}
 	for i, f := range s.FilesOf(anyWorker()) {
 		name := fmt.Sprintf("file-%d", i+1)

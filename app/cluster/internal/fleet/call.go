@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // queryTimeout limits commands that only read. All others end only if they make no progress; see Patient.
@@ -112,7 +113,7 @@ func Ask[T any](ctx context.Context, h *Host, args ...string) (*T, error) {
 	}
 	result := new(T)
 	if err := json.Unmarshal(data, result); err != nil {
-		return nil, fmt.Errorf("read the result of hactl %s: %w", remote.Quote(args...), err)
+		return nil, fmt.Errorf("read the result of hactl %s: %w", shell.Quote(args...), err)
 	}
 	return result, nil
 }

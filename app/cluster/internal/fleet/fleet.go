@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -83,7 +84,7 @@ type Fleet struct {
 func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) {
 	f := &Fleet{Silent: map[string]error{}, options: o, byName: map[string]*Host{}}
 	for _, described := range hosts {
-		h := &Host{Host: described, fleet: f, program: InstallPath, sessions: make(chan struct{}, mostSessions)}
+		h := &Host{Host: described, fleet: f, program: nodeinfo.InstallPath, sessions: make(chan struct{}, mostSessions)}
 		h.login = sync.OnceValue(func() error {
 			_, err := h.connection(ctx)
 			return err

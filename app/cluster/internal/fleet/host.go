@@ -57,7 +57,8 @@ func (h *Host) open(ctx context.Context) error {
 		return err
 	}
 	reread := strconv.FormatBool(h.fleet.options.Reread)
-	out, err := h.Query(ctx, Call{Argv: []string{"sh", "-c", describeHost, nodeinfo.ProgramCache, reread, state.ProgramsDir, state.UploadsDir, InstallPath}})
+	argv := []string{"sh", "-c", describeHost, nodeinfo.ProgramCache, reread, state.ProgramsDir, state.UploadsDir, nodeinfo.InstallPath}
+	out, err := h.Query(ctx, Call{Argv: argv})
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // Limits of what a host may answer to one command.
@@ -106,7 +107,7 @@ func (o *output) outcome(argv []string, status int) ([]byte, error) {
 	case o.checkSize() != nil:
 		return nil, o.checkSize()
 	case status == 0 && o.isJSON && !hasResult:
-		return nil, errors.New(remote.Quote(argv...) + " ended without a result")
+		return nil, errors.New(shell.Quote(argv...) + " ended without a result")
 	case status == 0:
 		return data, nil
 	}
@@ -114,7 +115,7 @@ func (o *output) outcome(argv []string, status int) ([]byte, error) {
 }
 
 func (o *output) fault(argv []string, status int) *phases.Fault {
-	f := &phases.Fault{What: fmt.Sprintf("%s ended with exit code %d", remote.Quote(argv...), status)}
+	f := &phases.Fault{What: fmt.Sprintf("%s ended with exit code %d", shell.Quote(argv...), status)}
 	why := o.stderr.String()
 	if e := o.failure; e.Type == "error" {
 		f.What, why = clip(e.What), clip(e.Why)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 )
 
@@ -53,9 +54,9 @@ func TestOnlyAStallEndsAnExchange(t *testing.T) {
 		"StalledUpload":    {pauses: []time.Duration{time.Second, 2 * time.Minute}, stalls: true},
 		"SlowDownload":     {command: "cat -- file", pauses: trickle},
 		"StalledDownload":  {command: "cat -- file", pauses: []time.Duration{2 * time.Minute}, stalls: true},
-		"QuietImagePull":   {command: InstallPath + " join", pauses: []time.Duration{50 * time.Minute}},
+		"QuietImagePull":   {command: nodeinfo.InstallPath + " join", pauses: []time.Duration{50 * time.Minute}},
 		"StalledCommand":   {command: state.ProgramsDir + "/A join", pauses: []time.Duration{2 * time.Hour}, stalls: true},
-		"LongDrain":        {command: InstallPath + " node drain --drain-timeout 6h", pauses: []time.Duration{6 * time.Hour}},
+		"LongDrain":        {command: nodeinfo.InstallPath + " node drain --drain-timeout 6h", pauses: []time.Duration{6 * time.Hour}},
 		"LongWaitOfATool":  {command: "kubectl wait --timeout=1h", pauses: []time.Duration{time.Hour}},
 		"StalledOtherTool": {command: "rm -f file", pauses: []time.Duration{time.Hour}, stalls: true},
 	} {

@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// InstallPath is where hosts have hactl.
-	InstallPath = nodeinfo.InstallPath
 	programName = "hactl"
 	// SendStage is the stage in which hosts get this version of hactl.
 	SendStage = "send hactl"
@@ -120,16 +118,16 @@ func (h *Host) Program() string {
 }
 
 // Installed reports whether the host has this version of hactl at InstallPath.
-func (h *Host) Installed() bool { return h.Program() == InstallPath }
+func (h *Host) Installed() bool { return h.Program() == nodeinfo.InstallPath }
 
 // Install makes the uploaded copy of hactl the installed one.
 func (h *Host) Install(ctx context.Context) error {
 	// A link, unlike a rename, can be repeated after a lost connection.
-	if _, err := h.Run(ctx, Call{Argv: []string{"ln", "-fT", h.Program(), InstallPath}}); err != nil {
+	if _, err := h.Run(ctx, Call{Argv: []string{"ln", "-fT", h.Program(), nodeinfo.InstallPath}}); err != nil {
 		return err
 	}
 	h.mu.Lock()
-	h.program = InstallPath
+	h.program = nodeinfo.InstallPath
 	h.mu.Unlock()
 	// The upload stays until it expires, because a command that began earlier may still run it. This removes what
 	// killed runs have left over a day ago, which only takes up room.

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
@@ -167,9 +168,9 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 		args = append(args, view.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)
 	}
 	if o.depth == Full && h.Role == spec.ControlPlane {
-		args = append(args, plan.EtcdMovedOut, plan.RetiredService)
+		args = append(args, state.MovedOutManifest, plan.RetiredService)
 		if o.spec.WantsEtcd {
-			args = append(args, nodefiles.KineSettings, nodefiles.KineBeforeMigration)
+			args = append(args, nodefiles.KineSettings, state.KineBeforeMigration)
 		}
 	}
 	if o.depth == Full && h.Role == spec.ControlPlane {
@@ -181,7 +182,7 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 		args = append(args, nodeinfo.SettingsFile, plan.SnapshotsFile)
 	}
 	if h.Role.IsNode() {
-		args = append(args, plan.UncheckedFile, plan.SuspectFile)
+		args = append(args, state.UncheckedFile, state.SuspectFile)
 	}
 	if h.Role.IsNode() && (o.depth == Full || o.depth == EtcdLogs) {
 		args = append(args, netpolicy.RulesFile)
@@ -190,7 +191,7 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 		args = append(args, plan.ChecksDueFile)
 	}
 	if o.depth == Full && h.Role.IsNode() {
-		args = append(args, plan.UnawaitedFile, nodeinfo.UpdateFile)
+		args = append(args, state.UnawaitedFile, nodeinfo.UpdateFile)
 	}
 	if h.Role.IsNode() && (o.depth == Full || o.depth == EtcdLogs && len(o.spec.Versions.OfHosts()) > 0) {
 		args = append(args, "--software")

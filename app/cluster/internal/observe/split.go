@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 )
 
 // Sides adds to a state what tells the sides of a split apart, and a restored cluster from the one that it replaces.
@@ -45,7 +46,8 @@ func askMembers(ctx context.Context, f *fleet.Fleet, members plan.Members, flags
 		if facts == nil || h.Role.Untrusted() {
 			return
 		}
-		more, err := fleet.Ask[nodeinfo.Facts](ctx, h, append([]string{"node", "facts", plan.UncheckedFile, plan.RestoredFile}, flags...)...)
+		more, err := fleet.Ask[nodeinfo.Facts](ctx, h,
+			append([]string{"node", "facts", state.UncheckedFile, plan.RestoredFile}, flags...)...)
 		if problems.Add(h.Name, err); err != nil {
 			return
 		}

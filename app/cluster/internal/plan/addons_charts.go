@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -71,7 +72,7 @@ func withTimeout(s step.Step, c *spec.Chart) step.Step {
 func (p *addonPlanner) refuseSecondNetwork(c *spec.Chart) {
 	const what = "a running cluster cannot change its pod network"
 	// Before its first check, a node may be Ready only with what an earlier cluster has left.
-	checked := p.Facts(p.lead).Files[UncheckedFile] == ""
+	checked := p.Facts(p.lead).Files[state.UncheckedFile] == ""
 	switch {
 	case p.Now().Flannel != "":
 		p.fail(phases.CodeUnsafe.Fault(what, errors.New("it has the flannel that hactl has installed"),

@@ -18,8 +18,6 @@ import (
 )
 
 const (
-	// UnawaitedFile is UnawaitedFileOf for all manifests together, as earlier releases write it.
-	UnawaitedFile = state.UnawaitedFile
 	// webhookPatience is how long a manifest is repeated after a change of another addon, whose webhook
 	// or API may still be starting.
 	webhookPatience = time.Minute
@@ -29,7 +27,7 @@ const (
 // UnawaitedFileOf returns the file that exists on a control plane from before it applies a manifest
 // until the workloads in that are ready, so that a run after a failed one does not find nothing to do.
 func UnawaitedFileOf(m *spec.Manifest) string {
-	return fmt.Sprintf("%s-%.6x", UnawaitedFile, sha256.Sum256([]byte(m.ID())))
+	return fmt.Sprintf("%s-%.6x", state.UnawaitedFile, sha256.Sum256([]byte(m.ID())))
 }
 
 func manifestAddon(m *spec.Manifest) step.Addon { return step.Addon("the manifest " + m.ID()) }
@@ -73,7 +71,7 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage step.Stage, patience tim
 		return
 	}
 	mark := UnawaitedFileOf(m)
-	unfinished := len(p.holders(mark)) > 0 || len(p.holders(UnawaitedFile)) > 0 && !m.HandOver
+	unfinished := len(p.holders(mark)) > 0 || len(p.holders(state.UnawaitedFile)) > 0 && !m.HandOver
 	d := p.differenceOf(m, unfinished)
 	if len(d.Due) > 0 && p.awaitsPort(m) {
 		p.postpone(stage.Addon, string(stage.Addon)+" has to wait", "it has the endpoint, whose port has to change first")
@@ -218,7 +216,7 @@ func (p *addonPlanner) forgetUnawaited() {
 		addon := manifestAddon(m)
 		stage.Needs = append(stage.Needs, addon, "the workloads of "+addon)
 	}
-	p.add(stage, tasks(p.holders(UnawaitedFile), "the workloads of the manifests are ready", func(h spec.Host) []step.Step {
-		return []step.Step{removeFile(h, UnawaitedFile)}
+	p.add(stage, tasks(p.holders(state.UnawaitedFile), "the workloads of the manifests are ready", func(h spec.Host) []step.Step {
+		return []step.Step{removeFile(h, state.UnawaitedFile)}
 	})...)
 }

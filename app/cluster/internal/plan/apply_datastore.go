@@ -3,6 +3,7 @@ package plan
 import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -16,7 +17,7 @@ func (a *applier) followDatastore() bool {
 	for _, h := range planes {
 		f := a.Facts(h)
 		// An interrupted migration may have left the API server stopped.
-		interrupted := f.Files[nodefiles.KineBeforeMigration] != "" ||
+		interrupted := f.Files[state.KineBeforeMigration] != "" ||
 			a.State.Cluster == nil && f.Files[nodefiles.KineSettings] != ""
 		if interrupted && a.Spec.WantsEtcd {
 			a.migrate(h)

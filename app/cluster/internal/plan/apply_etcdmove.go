@@ -18,9 +18,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-// EtcdMovedOut exists on a control plane whose member has left etcd, until its data is moved aside.
-const EtcdMovedOut = state.MovedOutManifest
-
 // etcdMover moves etcd from the control planes to hosts of its own, or back.
 //
 // A move has three parts: the new members join, the configuration changes, and the old members leave.
@@ -87,7 +84,7 @@ func (e *etcdMover) moveEtcdIn() {
 		if votes && f.Etcd.StaticPod && !f.Etcd.Service {
 			return nil
 		}
-		if f.Files[EtcdMovedOut] != "" {
+		if f.Files[state.MovedOutManifest] != "" {
 			steps = append(steps, moveMemberOut(h))
 		}
 		if f.Files[view.EtcdCAKey] == "" && len(holders) > 0 { // otherwise the command looks for it, or says so
@@ -113,7 +110,7 @@ func (e *etcdMover) moveEtcdOut() {
 	leaving := where(e.joined(spec.ControlPlane), func(h spec.Host) bool {
 		f := e.Facts(h)
 		hasMember := e.memberOn(h) != nil || f.Etcd.StaticPod
-		return f.Joined() && (hasMember || f.Files[EtcdMovedOut] != "")
+		return f.Joined() && (hasMember || f.Files[state.MovedOutManifest] != "")
 	})
 	if len(leaving) == 0 || e.blocked("the move of etcd") {
 		return

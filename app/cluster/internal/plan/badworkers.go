@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -26,7 +27,7 @@ func (b *builder) badWorkers() []spec.Host {
 		node, isListed := b.Nodes[h.Name]
 		isBad := isListed && (!node.Ready && someAreReady || b.Silent(h))
 		f := cmp.Or(b.Observed.Hosts[h.Name], &view.HostState{})
-		isMarked := f.ResumePending || f.Files[nodeinfo.UpdateFile]+f.Files[UncheckedFile]+f.Files[SuspectFile] != ""
+		isMarked := f.ResumePending || f.Files[nodeinfo.UpdateFile]+f.Files[state.UncheckedFile]+f.Files[state.SuspectFile] != ""
 		return isBad && !node.Drained && !node.Suspect && !isMarked
 	})
 }

@@ -9,13 +9,6 @@ import (
 	"github.com/hactl/hactl/internal/state"
 )
 
-// UncheckedFile exists on a node from before its creation or restart until it has passed a check, so
-// that a run after a failed or an interrupted one does not find nothing to do.
-const UncheckedFile = state.UncheckedFile
-
-// SuspectFile exists on a node from a failed check right after its change until it has passed one.
-const SuspectFile = state.SuspectFile
-
 // NoPodNetwork is the note for a cluster without one.
 const NoPodNetwork = "the cluster has no pod network, so pods cannot run yet. Next: set podNetwork: flannel, or install another one and run hactl cluster check"
 
@@ -33,7 +26,7 @@ func (b *builder) prove() {
 	}
 	due := b.dueForCheck(on)
 	nodes := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return stays(h) && due(h) })
-	b.Suspects = names(where(nodes, func(h spec.Host) bool { return b.Facts(h).Files[SuspectFile] != "" }))
+	b.Suspects = names(where(nodes, func(h spec.Host) bool { return b.Facts(h).Files[state.SuspectFile] != "" }))
 	// A cluster whose API does not answer has whatever network it had before.
 	unknownNetwork := b.Intent != view.Converge && b.State.Cluster == nil
 	noNetwork := !unknownNetwork && !b.mayGetPodNetwork()
@@ -84,7 +77,7 @@ func (b *builder) dueForCheck(lead spec.Host) func(spec.Host) bool {
 	}
 	return func(h spec.Host) bool {
 		f := b.Facts(h)
-		return all || due[h.Name] || !f.Joined() || f.Files[UncheckedFile] != ""
+		return all || due[h.Name] || !f.Joined() || f.Files[state.UncheckedFile] != ""
 	}
 }
 

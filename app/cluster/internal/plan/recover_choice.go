@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -229,7 +230,9 @@ func (r *recoverer) usedHosts() []spec.Host {
 
 // awaitsCheck reports whether an earlier run of the same command has yet to pass its check.
 func (r *recoverer) awaitsCheck(from Snapshot) bool {
-	return slices.ContainsFunc(r.participants(), func(h spec.Host) bool { return r.Facts(h).Files[UncheckedFile] == digest(from.mark()) })
+	return slices.ContainsFunc(r.participants(), func(h spec.Host) bool {
+		return r.Facts(h).Files[state.UncheckedFile] == digest(from.mark())
+	})
 }
 
 // chooseWorkingSide refuses a recovery of an etcd that has a quorum, unless an earlier run has left something to do.

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -60,7 +61,7 @@ func (r *recoverer) usesRestoredDatabase(h spec.Host) bool {
 	if run := r.unfinished; run != nil && !run.Began.IsZero() {
 		return slices.Contains(run.Hosts, h.Name)
 	}
-	return r.Facts(h).Files[UncheckedFile] != ""
+	return r.Facts(h).Files[state.UncheckedFile] != ""
 }
 
 // keepDatabase ends a restore that old control planes have made needless.

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -52,7 +53,7 @@ func (r *recoverer) chooseSnapshotOverData() {
 	r.DataLoss = append(r.DataLoss, r.from.loss(r.Facts(lead).Time))
 	r.Consequences = append(r.Consequences, "the API is down until "+lead.Name+" has restored the snapshot")
 	awaitsCheck := func(h spec.Host) bool {
-		mark := r.Facts(h).Files[UncheckedFile]
+		mark := r.Facts(h).Files[state.UncheckedFile]
 		return mark == digest(wentBackMark) || mark == digest(earlierWentBackMark)
 	}
 	if r.unfinished == nil && slices.ContainsFunc(r.participants(), awaitsCheck) {

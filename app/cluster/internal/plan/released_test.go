@@ -1,6 +1,10 @@
 package plan
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hactl/hactl/internal/state"
+)
 
 // A recovery that commit bf797ac has begun is known by the digest of these bytes.
 func TestReleasedRecoveryMarks(t *testing.T) {
@@ -14,7 +18,7 @@ func TestReleasedRecoveryMarks(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if UncheckedFile != "/var/lib/kubelet/hactl-unchecked" {
-		t.Errorf("the mark has moved to %s", UncheckedFile)
+	if state.UncheckedFile != "/var/lib/kubelet/hactl-unchecked" {
+		t.Errorf("the mark has moved to %s", state.UncheckedFile)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -186,7 +187,7 @@ func (r *relocator) prepareMove(h spec.Host) (steps []step.Step) {
 		steps = append(steps, r.configureHost(h, &nodeinfo.Settings{Proxy: s.Proxy, Keep: others}))
 	}
 	if h.Role.IsNode() && !r.options.SkipCheck {
-		steps = append(steps, writeFile(h, UncheckedFile, r.UncheckedMark()))
+		steps = append(steps, writeFile(h, state.UncheckedFile, r.UncheckedMark()))
 	}
 	return steps
 }

@@ -123,7 +123,7 @@ func (m Members) ofEarlierRelease() *nodeinfo.Recovery {
 	run := &nodeinfo.Recovery{Voters: len(m.Spec.Present(memberRole(m.Spec)))}
 	hosts, facts := m.trusted()
 	for i, f := range facts {
-		switch f.Files[UncheckedFile] {
+		switch f.Files[state.UncheckedFile] {
 		case "", digest(wentBackMark), digest(string(new(step.Plan).UncheckedMark())):
 		case digest(Snapshot{}.mark()):
 			run.Kind = cmp.Or(run.Kind, nodeinfo.EndOfSplit)

@@ -9,8 +9,6 @@ import (
 	"io/fs"
 	"net/netip"
 	"strings"
-
-	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 var (
@@ -74,9 +72,6 @@ type File struct {
 	// Fence, unless it is nil, is checked once all of Content has arrived.
 	Fence *Fence
 }
-
-// Quote returns the command line that a shell splits into exactly these words.
-func Quote(words ...string) string { return shell.Quote(words...) }
 
 // AliasFix returns advice for a destination that is an address, to which ssh applies no settings of an alias.
 func AliasFix(destination string) []string {

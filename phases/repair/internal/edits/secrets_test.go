@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/secret"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/support"
 )
 
 // TestNoOutputHasASecret gives records, support archives and dry runs the same secrets.
@@ -19,7 +19,7 @@ func TestNoOutputHasASecret(t *testing.T) {
 	for line := range strings.Lines(string(list)) {
 		text := strings.ReplaceAll(line, `\n`, "\n")
 		for output, shown := range map[string]string{
-			"a record": Mask(text), "a support archive": support.Redact(text),
+			"a record": Mask(text), "a support archive": secret.Hide(text),
 			"a dry run": report.File(host.Change{Kind: host.FileWritten, Path: "/a", New: []byte(text)}),
 		} {
 			if strings.Contains(shown, "hunter2") {
@@ -28,7 +28,7 @@ func TestNoOutputHasASecret(t *testing.T) {
 		}
 	}
 	const plain = "passwordFile: /etc/password\n- --token-auth-file=/a\nautomountServiceAccountToken: false\nthe token has expired\n"
-	if Mask(plain) != plain || support.Redact(plain) != plain {
-		t.Errorf("got %q and %q", Mask(plain), support.Redact(plain))
+	if Mask(plain) != plain || secret.Hide(plain) != plain {
+		t.Errorf("got %q and %q", Mask(plain), secret.Hide(plain))
 	}
 }

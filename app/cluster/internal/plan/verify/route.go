@@ -114,7 +114,7 @@ func (f *forecast) cutOff(h spec.Host, r route, isEndpoint bool) *Violation {
 	v := Violates(h.Name, what, errors.New("nothing else there is known to lead to an API server, so these would lose the cluster: "+users))
 	switch {
 	case isEndpoint && h.Role == spec.ControlPlane && f.hasDeadEndpoint(): // nodes could not learn of another one
-		v.Fault.Fixes = []string{view.LostEndpointFix}
+		v.Fault.Fixes = []string{survival.LostEndpointFix}
 		return v
 	case !h.Absent && h.Role == spec.LoadBalancer:
 		v.Fault.Fixes = []string{"set absent: true for it, and add new load balancers with another keepalived.routerID"}
@@ -155,5 +155,5 @@ func (f *forecast) checkNeeds(s step.Step) *Violation {
 	if f.leadsToServer(needed, joining) {
 		return nil
 	}
-	return Violates(s.Host, "it needs the endpoint "+needed.String()+", which leads to no API server", nil, view.LostEndpointFix)
+	return Violates(s.Host, "it needs the endpoint "+needed.String()+", which leads to no API server", nil, survival.LostEndpointFix)
 }

@@ -13,11 +13,7 @@ import (
 	"github.com/hactl/hactl/phases/health"
 )
 
-const (
-	deadEndpoint = "the endpoint does not work"
-	// LostEndpointFix is the fix for an endpoint that nothing serves any more.
-	LostEndpointFix = survival.LostEndpointFix
-)
+const deadEndpoint = "the endpoint does not work"
 
 // ServerOf returns the host and the port of an API server's URL, zero if it has none.
 func ServerOf(url string) config.HostPort {
@@ -45,7 +41,7 @@ func DeadEndpoint(s *health.Status) []phases.Finding {
 	}
 	return []phases.Finding{{
 		Code: phases.EndpointDown, What: deadEndpoint, Why: phases.Foreign(e.URL + ": " + string(e.State)),
-		Fix: []string{"see what is wrong: hactl cluster status", "if what has served it is gone, " + LostEndpointFix},
+		Fix: []string{"see what is wrong: hactl cluster status", "if what has served it is gone, " + survival.LostEndpointFix},
 	}}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // attempt is a login that has failed. Its advice follows the user's SSH configuration for the host.
@@ -29,7 +30,7 @@ func setting(settings, name string) string {
 
 // loginFixes are steps: the first one, and then a way to try it.
 func (a attempt) loginFixes(first string) []string {
-	try := remote.Quote(slices.Concat([]string{"ssh"}, a.flags, []string{a.destination, "true"})...)
+	try := shell.Quote(slices.Concat([]string{"ssh"}, a.flags, []string{a.destination, "true"})...)
 	return slices.Concat([]string{first}, remote.AliasFix(a.destination), []string{"then check that this works without a question: " + try})
 }
 
@@ -56,7 +57,7 @@ func (a attempt) changedKeyFixes(complaint string) []string {
 	return []string{
 		"see on its console whether it has a new address or was reinstalled; otherwise, someone may be intercepting the connection",
 		"if DHCP has moved it, this is another machine's key; follow: hactl help configuration.md when-an-ip-address-changes",
-		"if it was reinstalled, remove its old key: " + remote.Quote(remove...),
+		"if it was reinstalled, remove its old key: " + shell.Quote(remove...),
 		"then add the new one to known_hosts, or trust it on first use: --accept-new-host-keys",
 	}
 }

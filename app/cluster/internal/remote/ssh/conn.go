@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 const (
@@ -34,7 +35,7 @@ const (
 // script returns what the login shell gets to run a command.
 func script(c remote.Command) string {
 	text := prelude + conditionOf(c, inputDir) + `exec "$@"`
-	return remote.Quote(append([]string{"sh", "-c", text, "sh"}, c.Argv...)...)
+	return shell.Quote(append([]string{"sh", "-c", text, "sh"}, c.Argv...)...)
 }
 
 // putCommand returns the command that writes a file.

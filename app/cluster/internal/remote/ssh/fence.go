@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 const (
@@ -31,14 +32,14 @@ func checkFence(f *remote.Fence) string {
 		return ""
 	}
 	values := fmt.Sprintf("size=%d file=%s spare=%s run=%s found=%s record=%s", remote.RecordSize,
-		remote.Quote(f.File), remote.Quote(f.Spare), remote.Quote(f.Run), remote.Quote(f.Found), remote.Quote(f.Record))
+		shell.Quote(f.File), shell.Quote(f.Spare), shell.Quote(f.Run), shell.Quote(f.Found), shell.Quote(f.Record))
 	return fmt.Sprintf("(%s; %s) 2>/dev/null || { echo %s >&2; exit %d; }; ", values, acceptRun, fencedMarker, exitFenced)
 }
 
 // awaitInput returns shell commands that read all input into a nameless file in dir, and make that the input. A command
 // that waited for its input behind the fence could act at any later time.
 func awaitInput(dir string) string {
-	return `input=$(mktemp ` + remote.Quote(dir) + `/hactl-input.XXXXXX) && exec 3>"$input" 4<"$input" && rm "$input" && ` +
+	return `input=$(mktemp ` + shell.Quote(dir) + `/hactl-input.XXXXXX) && exec 3>"$input" 4<"$input" && rm "$input" && ` +
 		`cat >&3 && exec <&4 3>&- 4<&- || exit; `
 }
 
