@@ -60,7 +60,7 @@ func changesNothing(t *testing.T, fset *token.FileSet, info *types.Info) {
 	}
 }
 
-// typecheck checks cmd, app and the packages in it, without tests, against the
+// typecheck checks cmd, app and the packages in them, without tests, against the
 // export data that the go command has.
 func typecheck(t *testing.T, fset *token.FileSet) map[string]*types.Info {
 	t.Helper()
@@ -82,10 +82,16 @@ func typecheck(t *testing.T, fset *token.FileSet) map[string]*types.Info {
 		}
 		exports[p.ImportPath] = p.Export
 		own := strings.TrimPrefix(p.ImportPath, module)
-		if own == "cmd" || own == "app" || strings.HasPrefix(own, "app/") && own != "app/apptest" {
+		layer, _, _ := strings.Cut(own, "/")
+		if (layer == "cmd" || layer == "app") && own != "app/apptest" {
 			for _, f := range p.GoFiles {
 				sources[p.ImportPath] = append(sources[p.ImportPath], filepath.Join(p.Dir, f))
 			}
+		}
+	}
+	for _, pkg := range []string{"cmd/bootstrap", "app/bootstrap"} {
+		if len(sources[module+pkg]) == 0 {
+			t.Fatalf("go list finds no file of %s", pkg)
 		}
 	}
 	lookup := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }

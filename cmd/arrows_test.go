@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -35,6 +36,12 @@ var groups = map[string][]string{
 	"app/datastore":  {"app/bootstrap"},
 	"app/recover":    {"app/bootstrap", "app/etcd"},
 	"app/apptest":    {"app/bootstrap"}, // for tests only
+}
+
+// subcommands are the packages of cmd that take commands from others, and those others.
+var subcommands = map[string][]string{
+	"cmd/node":      {"cmd/bootstrap", "cmd/check", "cmd/repair", "cmd/upgrade"},
+	"cmd/datastore": {"cmd/etcd"},
 }
 
 const orchestrator = "app/cluster/internal/"
@@ -111,6 +118,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return to == "cmd" || to == "cmd/internal/manual", true
 	case pkg == "cmd/hactl":
 		return slices.Contains([]string{"cmd", "cmd/cli", "app"}, to), true
+	case slices.Contains(subcommands[pkg], to):
+		return true, true
 	case pkg == "cmd" || strings.HasPrefix(pkg, "cmd/"):
 		return group || slices.Contains([]string{"app", "phases", "config", "config/kubeadm", "cmd/cli", "cmd/render"}, to) || pkg == "cmd" && strings.HasPrefix(to, "cmd/"), true
 	case pkg == "app", isGroup:
@@ -168,6 +177,30 @@ func TestArrows(t *testing.T) {
 	}
 }
 
+// TestEachUseCaseHasItsCommands keeps one package cmd/NAME for each app/NAME. It exports only the
+// constructors of its commands: flags that several of them share belong in cmd/cli.
+func TestEachUseCaseHasItsCommands(t *testing.T) {
+	exported := regexp.MustCompile(`(?m)^(?:func|type|var|const) [A-Z].*`)
+	constructor := regexp.MustCompile(`^func New\w*\(.*\) \*cobra\.Command \{`)
+	for group := range groups {
+		name := strings.TrimPrefix(group, "app/")
+		if name == "apptest" || path.Base(name) == "autorenew" { // for tests only; a part of cmd/certs
+			continue
+		}
+		for _, file := range sources(t, name+"/*.go") {
+			source, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, line := range exported.FindAll(source, -1) {
+				if !constructor.Match(line) {
+					t.Errorf("%s exports more than its commands: %s", file, line)
+				}
+			}
+		}
+	}
+}
+
 // TestNoKubernetes keeps k8s.io/kubernetes out: only the lab builds it.
 func TestNoKubernetes(t *testing.T) {
 	for _, p := range goList(t, "-deps", "./cmd/hactl") {
@@ -220,6 +253,9 @@ func goList(t *testing.T, args ...string) []listed {
 			t.Fatal(err)
 		}
 		list = append(list, p)
+	}
+	if len(list) == 0 {
+		t.Fatalf("go list %s finds no package", strings.Join(args, " "))
 	}
 	return list
 }

@@ -89,7 +89,7 @@ func sources(t *testing.T, pattern string) []string {
 	files, err := filepath.Glob(pattern)
 	files = slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") })
 	if err != nil || len(files) == 0 {
-		t.Fatal(files, err)
+		t.Fatalf("no file matches %s (%v)", pattern, err)
 	}
 	return files
 }

@@ -16,20 +16,30 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/repair"
+	"github.com/hactl/hactl/cmd/bootstrap"
 	"github.com/hactl/hactl/cmd/certs"
+	"github.com/hactl/hactl/cmd/check"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/config"
+	"github.com/hactl/hactl/cmd/datastore"
+	"github.com/hactl/hactl/cmd/encryption"
 	"github.com/hactl/hactl/cmd/etcd"
 	"github.com/hactl/hactl/cmd/lb"
+	"github.com/hactl/hactl/cmd/node"
+	"github.com/hactl/hactl/cmd/recover"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/cmd/reset"
+	"github.com/hactl/hactl/cmd/status"
 	"github.com/hactl/hactl/cmd/token"
+	"github.com/hactl/hactl/cmd/upgrade"
 )
 
 // newCommand returns the command hactl.
 func newCommand(h *cli.Program) *cobra.Command {
-	return newRoot(h, newInit(h), newCluster(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h),
-		newStatus(h), newCheck(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), newEncryption(h), etcd.NewRecover(h),
-		newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
+	return newRoot(h, bootstrap.NewInit(h), newCluster(h), bootstrap.NewJoin(h), config.New(h), certs.New(h), token.New(h), reset.New(h),
+		upgrade.New(h), status.New(h), check.New(h), node.NewServices(h), upgrade.NewApply(h), upgrade.NewDiff(h), upgrade.NewEndpoint(h),
+		encryption.New(h), recover.New(h), node.New(h), certs.NewKubeconfig(h), lb.New(h), etcd.New(h), datastore.New(h),
+		newCompletion(h), newVersion(h))
 }
 
 // commandFor leaves out the other commands for the frequent calls of hactl cluster, because building
@@ -38,7 +48,7 @@ func commandFor(h *cli.Program, args []string) *cobra.Command {
 	if len(args) < 2 || args[0] != "--output=json" || args[1] != "node" && args[1] != "status" {
 		return newCommand(h)
 	}
-	root := newRoot(h, newStatus(h), newNode(h))
+	root := newRoot(h, status.New(h), node.New(h))
 	_, err := cli.ReadSettings(root, h.Settings)
 	needsAll := func(arg string) bool { return arg == "-h" || arg == "--help" || strings.HasPrefix(arg, "--rootfs") }
 	if err != nil || slices.ContainsFunc(args, needsAll) {

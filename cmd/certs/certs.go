@@ -1,4 +1,4 @@
-// Package certs has the commands hactl certs.
+// Package certs has the commands hactl certs and hactl kubeconfig.
 package certs
 
 import (

@@ -1,4 +1,4 @@
-// Package etcd has the commands about the datastore: hactl etcd, datastore and recover.
+// Package etcd has the commands hactl etcd.
 package etcd
 
 import (

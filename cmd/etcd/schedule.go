@@ -113,13 +113,13 @@ func (s *scheduleFlags) register(c *cobra.Command) {
 		"passphrase-file": &s.seal.PassphraseFile, "recipient": &s.seal.Recipients, "recipients-file": &s.seal.RecipientFiles,
 		"directory of etcd snapshot": &s.in.Directory, "metrics-dir": &s.in.Metrics,
 	})
-	describeS3(c, &s.storage)
+	cli.DescribeS3(c, &s.storage)
 }
 
 func (s *scheduleFlags) input(c *cobra.Command, h *cli.Program) (in etcd.SnapshotScheduleInput, err error) {
 	in = s.in
 	in.Check = recover.Check
-	in.Directory, in.Metrics, in.Environ = location(in.Directory), cli.Absolute(in.Metrics), os.Environ()
+	in.Directory, in.Metrics, in.Environ = cli.Location(in.Directory), cli.Absolute(in.Metrics), os.Environ()
 	given := s.seal.PassphraseFile != "" || len(s.seal.Recipients)+len(s.seal.RecipientFiles) > 0
 	if in.Keyless {
 		if !c.Flags().Changed("every") {

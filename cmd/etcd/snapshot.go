@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,10 +26,10 @@ func newSnapshot(h *cli.Program) *cobra.Command {
 	return c
 }
 
-func newSnapshotSave(h *cli.Program) *cobra.Command { return newSave(h, etcd.SnapshotSaveInput{}) }
+func newSnapshotSave(h *cli.Program) *cobra.Command { return NewSave(h, etcd.SnapshotSaveInput{}) }
 
-// newSave returns the command that saves what in says.
-func newSave(h *cli.Program, in etcd.SnapshotSaveInput) *cobra.Command {
+// NewSave returns the command that saves what in says.
+func NewSave(h *cli.Program, in etcd.SnapshotSaveInput) *cobra.Command {
 	seal, storage := &cli.SealFlags{}, &app.S3{}
 	c := &cobra.Command{
 		Use:   "save [FILE]",
@@ -69,9 +68,9 @@ func newSave(h *cli.Program, in etcd.SnapshotSaveInput) *cobra.Command {
 				if c.Flags().Changed("directory") {
 					return nil, cli.Usage("FILE cannot be used with --directory", "remove one of them")
 				}
-				in.File = location(args[0])
+				in.File = cli.Location(args[0])
 			}
-			in.Directory = location(in.Directory)
+			in.Directory = cli.Location(in.Directory)
 			switch {
 			case in.Keyless:
 				err = checkKeyless(hasKey || in.Plain, cmp.Or(in.File, in.Directory))
@@ -91,7 +90,7 @@ func newSave(h *cli.Program, in etcd.SnapshotSaveInput) *cobra.Command {
 	if !in.Datastore {
 		cli.Describe(c.Flags(), cli.Vars{"own-member": &in.OwnMember})
 	}
-	describeS3(c, storage)
+	cli.DescribeS3(c, storage)
 	return c
 }
 
@@ -106,11 +105,11 @@ func newSnapshotList(h *cli.Program) *cobra.Command {
 			hactl etcd snapshot list --directory s3://backup/production
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, _ render.Renderer) (render.Result, error) {
-			return etcd.SnapshotList(c.Context(), h.With(*storage), location(dir))
+			return etcd.SnapshotList(c.Context(), h.With(*storage), cli.Location(dir))
 		}),
 	}
 	cli.Describe(c.Flags(), cli.Vars{"directory of etcd snapshot": &dir})
-	describeS3(c, storage)
+	cli.DescribeS3(c, storage)
 	return c
 }
 
@@ -134,11 +133,11 @@ func newSnapshotInspect(h *cli.Program) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			return etcd.SnapshotInspect(c.Context(), h.With(*storage), location(args[0]), passphrase, identities)
+			return etcd.SnapshotInspect(c.Context(), h.With(*storage), cli.Location(args[0]), passphrase, identities)
 		}),
 	}
 	open.Register(c.Flags())
-	describeS3(c, storage)
+	cli.DescribeS3(c, storage)
 	return c
 }
 
@@ -166,12 +165,14 @@ func newSnapshotVerify(h *cli.Program) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			in := etcd.SnapshotRehearseInput{File: location(args[0]), Passphrase: passphrase, Identities: identities, Check: recover.Check}
+			in := etcd.SnapshotRehearseInput{
+				File: cli.Location(args[0]), Passphrase: passphrase, Identities: identities, Check: recover.Check,
+			}
 			return etcd.SnapshotRehearse(c.Context(), h.With(*storage), in, r.Event)
 		}),
 	}
 	open.Register(c.Flags())
-	describeS3(c, storage)
+	cli.DescribeS3(c, storage)
 	return c
 }
 
@@ -191,13 +192,13 @@ func newSnapshotCopy(h *cli.Program) *cobra.Command {
 			if err := key.Consistent(c); err != nil {
 				return nil, err
 			}
-			in := etcd.SnapshotCopyInput{From: location(args[0]), To: location(args[1]), Plain: key.Plain}
+			in := etcd.SnapshotCopyInput{From: cli.Location(args[0]), To: cli.Location(args[1]), Plain: key.Plain}
 			in.Lock = func() (config.Secret, []string, error) { return key.Lock(c.Context(), h) }
 			return etcd.SnapshotCopy(c.Context(), h.With(*storage), in, r.Event)
 		}),
 	}
 	cli.Describe(c.Flags(), key.Vars())
-	describeS3(c, storage)
+	cli.DescribeS3(c, storage)
 	return c
 }
 
@@ -213,12 +214,12 @@ func newSnapshotDelete(h *cli.Program) *cobra.Command {
 		Example: "  hactl etcd snapshot delete cp-1-20300102T030405Z.snapshot",
 		Args:    cli.Arguments(1, 1, "exactly one snapshot", "see which there are: hactl etcd snapshot list"),
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
-			in.Name, in.Directory = args[0], location(in.Directory)
+			in.Name, in.Directory = args[0], cli.Location(in.Directory)
 			return etcd.SnapshotRemove(c.Context(), h.With(*storage), in, r.Event)
 		}),
 	}
 	cli.Describe(c.Flags(), cli.Vars{"directory of etcd snapshot": &in.Directory, "dry-run": &in.DryRun})
-	describeS3(c, storage)
+	cli.DescribeS3(c, storage)
 	return c
 }
 
@@ -237,24 +238,11 @@ func newSnapshotPrune(h *cli.Program) *cobra.Command {
 			hactl etcd snapshot prune --keep 3 --dry-run
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
-			in.Directory = location(in.Directory)
+			in.Directory = cli.Location(in.Directory)
 			return etcd.SnapshotRemove(c.Context(), h.With(*storage), in, r.Event)
 		}),
 	}
 	cli.Describe(c.Flags(), cli.Vars{"directory of etcd snapshot": &in.Directory, "dry-run": &in.DryRun, "keep": &in.Keep})
-	describeS3(c, storage)
+	cli.DescribeS3(c, storage)
 	return c
-}
-
-// describeS3 adds the flags of the storage that has snapshots.
-func describeS3(c *cobra.Command, s *app.S3) {
-	cli.Describe(c.Flags(), cli.Vars{"s3-endpoint": &s.Endpoint, "s3-region": &s.Region, "s3-ca-file": &s.CAFile, "s3-credentials-file": &s.CredentialsFile})
-}
-
-// location is absolute for the path of a snapshot, which can be s3://BUCKET/NAME.
-func location(p string) string {
-	if strings.HasPrefix(p, "s3://") {
-		return p
-	}
-	return cli.Absolute(p)
 }

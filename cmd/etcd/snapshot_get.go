@@ -32,7 +32,7 @@ func newSnapshotGet(h *cli.Program) *cobra.Command {
 			if in.Passphrase, in.Identities, err = open.Key(c.Context(), h); err != nil {
 				return nil, err
 			}
-			in.File = location(args[0])
+			in.File = cli.Location(args[0])
 			in.Kinds = args[1:]
 			return etcd.SnapshotGet(c.Context(), h.With(*storage), in, r.Event)
 		}),
@@ -40,6 +40,6 @@ func newSnapshotGet(h *cli.Program) *cobra.Command {
 	h.PrintsObjects(c)
 	cli.Describe(c.Flags(), cli.Vars{"namespace of snapshot get": &in.Namespace})
 	open.Register(c.Flags())
-	describeS3(c, storage)
+	cli.DescribeS3(c, storage)
 	return c
 }
