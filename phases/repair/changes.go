@@ -31,7 +31,7 @@ type change struct {
 }
 
 // changesOf returns those of some readers, the latest first.
-func (t *Task) changesOf(ctx context.Context, readers ...string) (list []change) {
+func (t *inspector) changesOf(ctx context.Context, readers ...string) (list []change) {
 	for _, reader := range readers {
 		r := readRecord(ctx, t.Host, reader)
 		if r.Files == nil {
@@ -70,7 +70,7 @@ func (t *Task) changesOf(ctx context.Context, readers ...string) (list []change)
 
 // lastTouched returns the later of a time and the last change of some inodes. Programs such as rsync and tar give
 // a file an old date, but cannot set that of its inode.
-func (t *Task) lastTouched(ctx context.Context, latest time.Time, paths ...string) time.Time {
+func (t *inspector) lastTouched(ctx context.Context, latest time.Time, paths ...string) time.Time {
 	if len(paths) == 0 {
 		return latest
 	}
@@ -124,7 +124,7 @@ func editsOf(old, now, log string) (lines []string) {
 
 // Changes returns the lines that have changed since this machine's services and components were last
 // seen working. They are no damage, but may explain trouble that only shows elsewhere.
-func (t *Task) Changes(ctx context.Context) []string {
+func (t *inspector) Changes(ctx context.Context) []string {
 	return evidenceOf(slices.DeleteFunc(t.changesOf(ctx, t.recordedReaders(ctx)...), change.followsCluster), "")
 }
 
@@ -134,7 +134,7 @@ func (c change) followsCluster() bool {
 }
 
 // earlierChanges returns the lines in which the records differ from those before them.
-func (t *Task) earlierChanges(ctx context.Context) (lines []string) {
+func (t *inspector) earlierChanges(ctx context.Context) (lines []string) {
 	for _, reader := range t.recordedReaders(ctx) {
 		earlier, last := readRecordFile(ctx, t.Host, machinestate.Earlier(recordFile(reader))), readRecord(ctx, t.Host, reader)
 		if earlier.Files == nil || last.Files == nil {
@@ -163,7 +163,7 @@ func (t *Task) Differences(ctx context.Context) *machinestate.Report {
 
 // namedByMistake reports whether a missing file is expected only because of a changed line. Creating it
 // would make the mistake permanent.
-func (t *Task) namedByMistake(ctx context.Context, f File) bool {
+func (t *inspector) namedByMistake(ctx context.Context, f File) bool {
 	return slices.ContainsFunc(t.changesOf(ctx, f.Readers...), func(c change) bool {
 		isNew := func(name string) bool { return strings.Contains(c.now, "="+name) && !strings.Contains(c.old, "="+name) }
 		return isNew(f.Path) || isNew(path.Dir(f.Path))

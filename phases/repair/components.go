@@ -46,7 +46,7 @@ func (t *Task) staticPods() staticpods.Node {
 }
 
 // containers returns those of a static pod, the newest first.
-func (t *Task) containers(ctx context.Context, component string) ([]cri.Container, error) {
+func (t *inspector) containers(ctx context.Context, component string) ([]cri.Container, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 	defer cancel()
 	list, err := t.Runtime.Containers(ctx, cri.Filter{Namespace: metav1.NamespaceSystem, Name: component})
@@ -56,19 +56,19 @@ func (t *Task) containers(ctx context.Context, component string) ([]cri.Containe
 }
 
 // healthy reports whether a component says that it works.
-func (t *Task) healthy(ctx context.Context, component string) bool {
+func (t *inspector) healthy(ctx context.Context, component string) bool {
 	pod := t.pod(ctx, component)
 	return pod != nil && t.passesStartupProbe(ctx, pod)
 }
 
-func (t *Task) passesStartupProbe(ctx context.Context, pod *corev1.Pod) bool {
+func (t *inspector) passesStartupProbe(ctx context.Context, pod *corev1.Pod) bool {
 	url := staticpods.HealthURL(pod)
 	return url != "" && staticpods.Ask(ctx, pod, url, t.Healthy) == nil
 }
 
 // crashed returns the last dead container of a component that has failed more than once, or nil. A
 // successor counts only once it has stayed up, or says that it works.
-func (t *Task) crashed(ctx context.Context, component string) *cri.Container {
+func (t *inspector) crashed(ctx context.Context, component string) *cri.Container {
 	list, _ := t.containers(ctx, component)
 	if len(list) > 1 && list[0].State != cri.Exited && list[0].PodUID == list[1].PodUID &&
 		t.Now().Sub(list[0].CreatedAt) < componentSteady && t.wasShortLived(ctx, list[1]) && !t.healthy(ctx, component) {
@@ -85,7 +85,7 @@ func (t *Task) crashed(ctx context.Context, component string) *cri.Container {
 
 // failedSinceChange returns the first container of a changed manifest if it has failed at once, or nil.
 // A kubelet whose API server has lost its etcd needs minutes for a second attempt.
-func (t *Task) failedSinceChange(ctx context.Context, component string) *cri.Container {
+func (t *inspector) failedSinceChange(ctx context.Context, component string) *cri.Container {
 	list, _ := t.containers(ctx, component)
 	if len(list) == 0 || list[0].State != cri.Exited || list[0].ExitCode == 0 || !t.wasShortLived(ctx, list[0]) {
 		return nil
@@ -97,13 +97,13 @@ func (t *Task) failedSinceChange(ctx context.Context, component string) *cri.Con
 	return &list[0]
 }
 
-func (t *Task) wasShortLived(ctx context.Context, c cri.Container) bool {
+func (t *inspector) wasShortLived(ctx context.Context, c cri.Container) bool {
 	log, err := t.Host.Stat(ctx, c.LogPath)
 	return err == nil && log.Changed.Sub(c.CreatedAt) < componentSteady
 }
 
 // waitsForOther reports whether a component fails only because one that it needs does not work.
-func (t *Task) waitsForOther(ctx context.Context, component string) bool {
+func (t *inspector) waitsForOther(ctx context.Context, component string) bool {
 	if component == roster.Etcd {
 		return false
 	}
@@ -169,7 +169,7 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 
 // stalled reports whether the first container of a component has exited long ago. The kubelet
 // replaces that one without a back-off.
-func (t *Task) stalled(ctx context.Context, component string) bool {
+func (t *inspector) stalled(ctx context.Context, component string) bool {
 	list, _ := t.containers(ctx, component)
 	if len(list) == 0 || list[0].State != cri.Exited || list[0].Attempt > 0 {
 		return false
@@ -194,7 +194,7 @@ func (t *Task) releaseKubelet(ctx context.Context) error {
 
 // neverStarted reports whether the kubelet has had a manifest for long, and has made no container of it.
 // Only an image that is not here yet may need minutes.
-func (t *Task) neverStarted(ctx context.Context, component string) bool {
+func (t *inspector) neverStarted(ctx context.Context, component string) bool {
 	list, err := t.containers(ctx, component)
 	info, missing := t.Host.Stat(ctx, manifest(component))
 	pod := t.pod(ctx, component)
@@ -216,7 +216,7 @@ func (t *Task) neverStarted(ctx context.Context, component string) bool {
 }
 
 // mayBePulling is false for an image that is here, or for which the kubelet has logged one of its reasons.
-func (t *Task) mayBePulling(ctx context.Context, image string) bool {
+func (t *inspector) mayBePulling(ctx context.Context, image string) bool {
 	pulled, _ := t.Runtime.ImageExists(ctx, image)
 	if pulled {
 		return false
@@ -227,7 +227,7 @@ func (t *Task) mayBePulling(ctx context.Context, image string) bool {
 
 // neverServed reports whether a component with a changed manifest runs, but has long been refusing
 // connections or saying that it does not work. etcd does both while it loads a large database.
-func (t *Task) neverServed(ctx context.Context, component string) bool {
+func (t *inspector) neverServed(ctx context.Context, component string) bool {
 	if component == roster.Etcd || len(t.changesOf(ctx, component)) == 0 {
 		return false
 	}
@@ -260,13 +260,13 @@ func (t *Task) restartComponent(ctx context.Context, component string) error {
 	return t.awaitComponent(ctx, component)
 }
 
-func (t *Task) startedAfterMark(ctx context.Context, component string, c cri.Container) bool {
+func (t *inspector) startedAfterMark(ctx context.Context, component string, c cri.Container) bool {
 	mark, err := t.Host.Stat(ctx, outdatedDir+"/"+component)
 	return err == nil && c.CreatedAt.After(mark.Changed.Add(100*time.Millisecond))
 }
 
 // confirmHealthy gives a busy component the time to answer.
-func (t *Task) confirmHealthy(ctx context.Context, component string) bool {
+func (t *inspector) confirmHealthy(ctx context.Context, component string) bool {
 	return wait.For(ctx, wait.Busy, wait.Condition{What: component + " reports its health", Check: func(ctx context.Context) (bool, string, error) {
 		return t.healthy(ctx, component), "", nil
 	}}) == nil
@@ -384,7 +384,7 @@ func (t *Task) writeManifest(ctx context.Context, component string, c host.Conte
 
 // kubeletFollows reports whether the kubelet has run since before the last change of a manifest that it can read,
 // and so may have reached its API server.
-func (t *Task) kubeletFollows(ctx context.Context, file string) bool {
+func (t *inspector) kubeletFollows(ctx context.Context, file string) bool {
 	kubelet, err := t.Host.Services().Status(ctx, config.KubeletUnit)
 	info, missing := t.Host.Stat(ctx, file)
 	runs := err == nil && kubelet.Active && !kubelet.Started.IsZero()

@@ -29,7 +29,7 @@ type volume struct {
 }
 
 // volumes asks for the file systems of those directories that exist.
-func (t *Task) volumes(ctx context.Context, dirs []string) (list []volume) {
+func (t *inspector) volumes(ctx context.Context, dirs []string) (list []volume) {
 	dirs = slices.DeleteFunc(dirs, func(dir string) bool { return !t.exists(ctx, dir) })
 	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 	defer cancel()
@@ -47,7 +47,7 @@ func (t *Task) volumes(ctx context.Context, dirs []string) (list []volume) {
 	return list
 }
 
-func (t *Task) examineDisks(ctx context.Context) (list findings) {
+func (t *inspector) examineDisks(ctx context.Context) (list findings) {
 	users := map[string][]string{}
 	var dirs []string
 	add := func(dir string, breaks ...string) { dirs, users[dir] = append(dirs, dir), breaks }
@@ -85,7 +85,7 @@ func (t *Task) examineDisks(ctx context.Context) (list findings) {
 	return list
 }
 
-func (t *Task) fullDisk(ctx context.Context, v volume, log []string) *finding {
+func (t *inspector) fullDisk(ctx context.Context, v volume, log []string) *finding {
 	f := t.found(nodeinfo.KindDisk, "the disk of "+v.dir, nodeinfo.Full,
 		fmt.Sprintf("%s has %s of free space, of %s", v.mount, report.Size(v.free), report.Size(v.size)))
 	if v.noInodes {
@@ -97,7 +97,7 @@ func (t *Task) fullDisk(ctx context.Context, v volume, log []string) *finding {
 }
 
 // largestFiles names those that a short search finds.
-func (t *Task) largestFiles(ctx context.Context, mount string) (evidence []string) {
+func (t *inspector) largestFiles(ctx context.Context, mount string) (evidence []string) {
 	const most = 3
 	type entry struct {
 		size int64

@@ -158,7 +158,7 @@ func (t *Task) installShared(ctx context.Context, f File, data []byte) error {
 }
 
 // signedHere reports whether a CA is the issuer of this machine's certificates, if any can be read.
-func (t *Task) signedHere(ctx context.Context, f File, ca []byte) bool {
+func (t *inspector) signedHere(ctx context.Context, f File, ca []byte) bool {
 	issuers, _ := certs.ParseCerts(ca)
 	issued := map[string][]string{
 		t.pki("ca.crt"):             {t.Kubelet.ClientCert(), t.pki("apiserver.crt")},

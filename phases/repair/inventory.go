@@ -88,7 +88,7 @@ func (t *Task) Inventory(ctx context.Context) []File {
 }
 
 // uses reports whether a component names a file. If its manifest is damaged, usual is the answer.
-func (t *Task) uses(ctx context.Context, component, file string, usual bool) bool {
+func (t *inspector) uses(ctx context.Context, component, file string, usual bool) bool {
 	pod := t.pod(ctx, component)
 	if pod == nil {
 		return usual && slices.Contains(t.components(), component)
@@ -100,7 +100,7 @@ func (t *Task) uses(ctx context.Context, component, file string, usual bool) boo
 }
 
 // readers returns the components that name a file, counting those among usual whose manifest is damaged.
-func (t *Task) readers(ctx context.Context, file string, usual ...string) (list []string) {
+func (t *inspector) readers(ctx context.Context, file string, usual ...string) (list []string) {
 	for _, component := range t.components() {
 		if t.uses(ctx, component, file, slices.Contains(usual, component)) {
 			list = append(list, component)
@@ -115,13 +115,13 @@ func (t *Task) readers(ctx context.Context, file string, usual ...string) (list 
 	return list
 }
 
-func (t *Task) pki(name string) string { return path.Join(t.CertDir, name) }
+func (t *inspector) pki(name string) string { return path.Join(t.CertDir, name) }
 
 // signsEtcd reports whether the machine makes the certificates of etcd itself.
-func (t *Task) signsEtcd() bool { return t.Member || t.Kine }
+func (t *inspector) signsEtcd() bool { return t.Member || t.Kine }
 
 // sharedFiles returns those that are the same on all hosts that have them.
-func (t *Task) sharedFiles(ctx context.Context) (list []File) {
+func (t *inspector) sharedFiles(ctx context.Context) (list []File) {
 	add := func(name string, form Form, partner string, usual ...string) *File {
 		f := File{Path: t.pki(name), Form: form, Mode: 0o600, Remedy: nodeinfo.Copy, Readers: t.readers(ctx, t.pki(name), usual...)}
 		if form == Authority {
@@ -167,7 +167,7 @@ func (t *Task) sharedFiles(ctx context.Context) (list []File) {
 }
 
 // certificates returns those that the machine has for itself, with their keys.
-func (t *Task) certificates(ctx context.Context) (list []File) {
+func (t *inspector) certificates(ctx context.Context) (list []File) {
 	add := func(name string, remedy nodeinfo.Remedy, usual ...string) {
 		cert, key := t.pki(name+".crt"), t.pki(name+".key")
 		readers := t.readers(ctx, cert, usual...)
@@ -202,7 +202,7 @@ func (t *Task) certificates(ctx context.Context) (list []File) {
 	return list
 }
 
-func (t *Task) kubeconfigs(ctx context.Context) (list []File) {
+func (t *inspector) kubeconfigs(ctx context.Context) (list []File) {
 	if t.Role != nodeinfo.ControlPlane {
 		return nil
 	}
@@ -229,7 +229,7 @@ var checkpoints = []string{
 	"cpu_manager_state", "memory_manager_state", "dra_manager_state", "allocated_pods_state", "actuated_pods_state",
 }
 
-func (t *Task) kubeletFiles(ctx context.Context) (list []File) {
+func (t *inspector) kubeletFiles(ctx context.Context) (list []File) {
 	if !t.IsNode() {
 		return nil
 	}
@@ -269,7 +269,7 @@ func (t *Task) kubeletFiles(ctx context.Context) (list []File) {
 }
 
 // kubeletUnitFiles returns hactl's unit and drop-in. They may be missing while those of a package do their job.
-func (t *Task) kubeletUnitFiles(ctx context.Context) []File {
+func (t *inspector) kubeletUnitFiles(ctx context.Context) []File {
 	unit, dropIn, err := kubeletunit.Own(ctx, t.Host)
 	have, unreadable := kubeletconf.ReadUnit(ctx, t.Host)
 	if err != nil || unreadable != nil {
@@ -294,7 +294,7 @@ func (t *Task) kubeletUnitFiles(ctx context.Context) []File {
 }
 
 // settingsFiles returns those of hactl node configure, whose content only the cluster's file has.
-func (t *Task) settingsFiles(ctx context.Context) (list []File) {
+func (t *inspector) settingsFiles(ctx context.Context) (list []File) {
 	var record struct {
 		Sysctls       map[string]string
 		RegistryFiles []string
@@ -310,11 +310,11 @@ func (t *Task) settingsFiles(ctx context.Context) (list []File) {
 }
 
 // balances reports whether a file of a load balancer was written by hactl.
-func (t *Task) balances(ctx context.Context, file string) bool {
+func (t *inspector) balances(ctx context.Context, file string) bool {
 	return loadbalancer.OriginOf([]byte(t.text(ctx, file))) != loadbalancer.Foreign
 }
 
-func (t *Task) balancerFiles(ctx context.Context) (list []File) {
+func (t *inspector) balancerFiles(ctx context.Context) (list []File) {
 	ofNode := t.Role == nodeinfo.ControlPlane && (t.exists(ctx, config.FollowerConf) ||
 		loadbalancer.OfNode([]byte(t.text(ctx, haproxyFile))) || loadbalancer.OfNode([]byte(t.text(ctx, keepalivedFile))))
 	ofNode = ofNode && (hasUnit(ctx, t.Host, syncUnit) || t.balances(ctx, haproxyFile))
@@ -337,7 +337,7 @@ func (t *Task) balancerFiles(ctx context.Context) (list []File) {
 
 // wasBalancer reports whether a file that hactl does not recognize is what is left of its own. The
 // packages bring a file for HAProxy, and none for Keepalived.
-func (t *Task) wasBalancer(ctx context.Context, file string) bool {
+func (t *inspector) wasBalancer(ctx context.Context, file string) bool {
 	if file == keepalivedFile && !t.exists(ctx, file) {
 		status, _ := t.Host.Services().Status(ctx, "keepalived.service")
 		return !status.Started.IsZero()
@@ -346,7 +346,7 @@ func (t *Task) wasBalancer(ctx context.Context, file string) bool {
 }
 
 // serviceFiles returns the units whose program is hactl, etcd or kine, and what they need.
-func (t *Task) serviceFiles(ctx context.Context) (list []File) {
+func (t *inspector) serviceFiles(ctx context.Context) (list []File) {
 	add := func(remedy nodeinfo.Remedy, names ...string) {
 		if !slices.ContainsFunc(names, func(name string) bool { return hasUnit(ctx, t.Host, name) }) {
 			return
@@ -382,7 +382,7 @@ func (t *Task) serviceFiles(ctx context.Context) (list []File) {
 }
 
 // manifests returns those of the static pods, and the files of the hardened profile.
-func (t *Task) manifests(ctx context.Context) (list []File) {
+func (t *inspector) manifests(ctx context.Context) (list []File) {
 	for _, f := range profile.AllFiles() {
 		if t.uses(ctx, roster.APIServer, f.Path, t.exists(ctx, f.Path)) {
 			list = append(list, File{Path: f.Path, Mode: 0o644, Want: f.Data, Remedy: nodeinfo.Write, Readers: []string{roster.APIServer}})

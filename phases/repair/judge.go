@@ -202,7 +202,7 @@ func (t *Task) isOfAnotherCluster(ctx context.Context, c *x509.Certificate) (oth
 	return other && !t.rotating(ctx)
 }
 
-func (t *Task) judgeDates(c *x509.Certificate) verdict {
+func (t *inspector) judgeDates(c *x509.Certificate) verdict {
 	switch now := t.Now(); {
 	case now.After(c.NotAfter):
 		return verdict{nodeinfo.Expired, "the certificate expired at " + stamp(c.NotAfter)}
@@ -263,7 +263,7 @@ func judgeKeyring(data []byte) verdict {
 	return verdict{}
 }
 
-func (t *Task) judgeKubeconfig(ctx context.Context, file string) verdict {
+func (t *inspector) judgeKubeconfig(ctx context.Context, file string) verdict {
 	conf, err := nodefiles.ReadKubeconfig(ctx, t.Host, file)
 	if errors.Is(err, nodefiles.ErrNotKubeconfig) {
 		return corrupt("it is not a kubeconfig")
@@ -378,7 +378,7 @@ func judgeBalancer(file string, data []byte) verdict {
 }
 
 // judgeProgram reads only the headers, because running each program would make status slow.
-func (t *Task) judgeProgram(ctx context.Context, file string, size int64) verdict {
+func (t *inspector) judgeProgram(ctx context.Context, file string, size int64) verdict {
 	head, err := t.Host.ReadHead(ctx, file, len(elf.ELFMAG))
 	if err != nil || bytes.HasPrefix(head, []byte("#!")) {
 		return verdict{}

@@ -35,7 +35,7 @@ type assignment struct {
 }
 
 // assignments reads a file as sysctl.d(5) describes it.
-func (t *Task) assignments(ctx context.Context, file string) (list []assignment) {
+func (t *inspector) assignments(ctx context.Context, file string) (list []assignment) {
 	for i, line := range strings.Split(t.text(ctx, file), "\n") {
 		key, value, found := strings.Cut(line, "=")
 		key = strings.TrimPrefix(strings.TrimSpace(key), "-")
@@ -52,7 +52,7 @@ func (t *Task) assignments(ctx context.Context, file string) (list []assignment)
 }
 
 // lastAssignments returns, by key, those that sysctl --system leaves in effect.
-func (t *Task) lastAssignments(ctx context.Context) map[string]assignment {
+func (t *inspector) lastAssignments(ctx context.Context) map[string]assignment {
 	byName := map[string]string{}
 	for _, dir := range []string{"/lib/sysctl.d", "/usr/lib/sysctl.d", "/usr/local/lib/sysctl.d", "/run/sysctl.d", "/etc/sysctl.d"} {
 		for _, name := range t.names(ctx, dir) {
@@ -145,7 +145,7 @@ var allowsSwap = regexp.MustCompile(`failSwapOn: *false|--fail-swap-on=false`)
 
 // bridgesPods reports whether this node's pods are on a bridge, whose traffic to Services needs br_netfilter.
 // The runtime uses the first configuration.
-func (t *Task) bridgesPods(ctx context.Context) bool {
+func (t *inspector) bridgesPods(ctx context.Context) bool {
 	files := cnifiles.List(ctx, t.Host)
 	return t.IsNode() && len(files) > 0 && bridgePlugin.MatchString(t.text(ctx, path.Join(cnifiles.Dir, files[0])))
 }
@@ -175,7 +175,7 @@ func (t *Task) examineNextKernels(ctx context.Context) *finding {
 }
 
 // unloadedModules returns those that hactl node configure has loaded, and that are gone.
-func (t *Task) unloadedModules(ctx context.Context) (list []string) {
+func (t *inspector) unloadedModules(ctx context.Context) (list []string) {
 	for line := range strings.Lines(t.text(ctx, state.ConfiguredModules)) {
 		name := strings.TrimSpace(line)
 		if nodeinfo.ModuleName.Check(name) != nil || t.exists(ctx, "/sys/module/"+strings.ReplaceAll(name, "-", "_")) {
@@ -209,7 +209,7 @@ func (t *Task) examineSysctl(ctx context.Context, want, last assignment) *findin
 }
 
 // sysctl returns the value of a setting, "" if it cannot be read.
-func (t *Task) sysctl(ctx context.Context, key string) string {
+func (t *inspector) sysctl(ctx context.Context, key string) string {
 	value, _ := linux.ReadSysctl(ctx, host.AsFiles(t.Host), key)
 	return value
 }

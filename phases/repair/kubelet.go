@@ -45,14 +45,14 @@ func (t *Task) prescribeKubeletCertificate(ctx context.Context, found *finding) 
 }
 
 // hasLoan reports whether bootstrap-kubelet.conf has a valid certificate. That of a join has a token.
-func (t *Task) hasLoan(ctx context.Context) bool {
+func (t *inspector) hasLoan(ctx context.Context) bool {
 	conf, err := nodefiles.ReadKubeconfig(ctx, t.Host, bootstrapConf())
 	return err == nil && conf.User != nil && len(conf.User.ClientCertificateData) > 0 &&
 		t.judgeKubeconfig(ctx, bootstrapConf()).condition == ""
 }
 
 // isLocalBalancer reports whether a URL is that of this node's own balancer.
-func (t *Task) isLocalBalancer(ctx context.Context, server string) bool {
+func (t *inspector) isLocalBalancer(ctx context.Context, server string) bool {
 	port, isLocal := strings.CutPrefix(server, "https://127.0.0.1:")
 	return isLocal && slices.Contains(units.Values([]byte(t.text(ctx, units.Dir+agentUnit)), "bind-port"), port)
 }

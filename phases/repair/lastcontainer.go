@@ -21,7 +21,7 @@ type commandSource interface {
 
 // lastGoodCommand returns that of the newest container which a component had before its manifest was
 // last written, if that has stayed up. The kubelet removes such a container within minutes of its end.
-func (t *Task) lastGoodCommand(ctx context.Context, component string) (command []string, started time.Time) {
+func (t *inspector) lastGoodCommand(ctx context.Context, component string) (command []string, started time.Time) {
 	source, knows := t.Runtime.(commandSource)
 	if !knows || !slices.Contains(t.components(), component) {
 		return nil, started
@@ -50,7 +50,7 @@ func (t *Task) lastGoodCommand(ctx context.Context, component string) (command [
 var commandBlock = regexp.MustCompile(`(?m)^( +- )(?:etcd|kube-[a-z-]+)\n(?:[ \t]*(?:- *)?--?\w.*\n)+`)
 
 // recordFromRuntime stands in for a missing record: it has the present manifest with the last good command.
-func (t *Task) recordFromRuntime(ctx context.Context, reader string) record {
+func (t *inspector) recordFromRuntime(ctx context.Context, reader string) record {
 	command, started := t.lastGoodCommand(ctx, reader)
 	text := t.text(ctx, manifest(reader))
 	block := commandBlock.FindStringSubmatch(text)

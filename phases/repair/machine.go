@@ -176,11 +176,11 @@ func ReadPod(ctx context.Context, files host.Files, component string) *corev1.Po
 	return parsePod(data)
 }
 
-func (t *Task) pod(ctx context.Context, component string) *corev1.Pod {
+func (t *inspector) pod(ctx context.Context, component string) *corev1.Pod {
 	return ReadPod(ctx, t.Host, component)
 }
 
-func (t *Task) etcdFlags(ctx context.Context) membership.Flags { return EtcdFlags(ctx, t.Host) }
+func (t *inspector) etcdFlags(ctx context.Context) membership.Flags { return EtcdFlags(ctx, t.Host) }
 
 // flagFile returns the path on the machine of the file that a flag names, "" without the flag.
 func flagFile(pod *corev1.Pod, flag string) string {
@@ -220,17 +220,17 @@ func commonName(ctx context.Context, files host.Files, file string) string {
 }
 
 // text returns the content of a file, "" if it cannot be read.
-func (t *Task) text(ctx context.Context, file string) string {
+func (t *inspector) text(ctx context.Context, file string) string {
 	data, _ := t.Host.ReadHead(ctx, file, textLimit)
 	return string(data)
 }
 
-func (t *Task) exists(ctx context.Context, paths ...string) bool {
+func (t *inspector) exists(ctx context.Context, paths ...string) bool {
 	return nodefiles.Any(ctx, t.Host, paths...)
 }
 
 // names returns the entries of a directory, none if it cannot be read.
-func (t *Task) names(ctx context.Context, dir string) []string {
+func (t *inspector) names(ctx context.Context, dir string) []string {
 	info, _ := t.Host.Stat(ctx, dir)
 	return info.Names
 }

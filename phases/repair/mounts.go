@@ -30,7 +30,7 @@ func isBelow(dir, point string) bool {
 }
 
 // mountOf returns what holds a directory, as the machine's services see it.
-func (t *Task) mountOf(ctx context.Context, dir string) mount {
+func (t *inspector) mountOf(ctx context.Context, dir string) mount {
 	// In a service with a sandbox, this process has further mounts of its own.
 	m := mounts.Holding(mounts.Parse(t.text(ctx, "/proc/1/mountinfo")), dir)
 	return mount{mounts.Escape(m.Point), mounts.Escape(m.Root)}
@@ -39,7 +39,7 @@ func (t *Task) mountOf(ctx context.Context, dir string) mount {
 // plannedMount is an entry of fstab, or a mount unit.
 type plannedMount struct{ source, point, file string }
 
-func (t *Task) plannedMounts(ctx context.Context) (list []plannedMount) {
+func (t *inspector) plannedMounts(ctx context.Context) (list []plannedMount) {
 	for line := range strings.Lines(t.text(ctx, "/etc/fstab")) {
 		fields := strings.Fields(line)
 		if len(fields) > 2 && fields[0][0] != '#' {
@@ -57,7 +57,7 @@ func (t *Task) plannedMounts(ctx context.Context) (list []plannedMount) {
 	return list
 }
 
-func (t *Task) isMounted(ctx context.Context, m plannedMount) bool {
+func (t *inspector) isMounted(ctx context.Context, m plannedMount) bool {
 	if t.mountOf(ctx, m.point).Point != m.point {
 		return false
 	}
@@ -71,7 +71,7 @@ func (t *Task) isMounted(ctx context.Context, m plannedMount) bool {
 
 // examineHidden finds that all files below a mount point look lost, and that another file system was there when
 // the check passed. New files would go to the wrong one.
-func (t *Task) examineHidden(ctx context.Context, files []File, damaged findings) *finding {
+func (t *inspector) examineHidden(ctx context.Context, files []File, damaged findings) *finding {
 	if !slices.ContainsFunc(damaged, func(f *finding) bool { return f.Condition == nodeinfo.Missing }) {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (t *Task) examineHidden(ctx context.Context, files []File, damaged findings
 }
 
 // examineMount is for data that looks lost or damaged. It finds that the right file system is not there.
-func (t *Task) examineMount(ctx context.Context, reader, dir string) *finding {
+func (t *inspector) examineMount(ctx context.Context, reader, dir string) *finding {
 	found := func(point, evidence string) *finding {
 		point = phases.Foreign(point)
 		return t.found(nodeinfo.KindDisk, "the file system of "+point, nodeinfo.NotMounted, evidence,

@@ -41,7 +41,7 @@ type ipam struct {
 }
 
 // addressing returns the directory of host-local's leases, and the subnets if the configuration has them.
-func (t *Task) addressing(ctx context.Context) (dir string, subnets []netip.Prefix) {
+func (t *inspector) addressing(ctx context.Context) (dir string, subnets []netip.Prefix) {
 	for _, name := range t.names(ctx, cniDir) { // the runtime uses the first
 		var c cniConfig
 		if !slices.Contains([]string{".conf", ".conflist", ".json"}, path.Ext(name)) {
@@ -70,7 +70,7 @@ type lease struct {
 	sandbox string
 }
 
-func (t *Task) leases(ctx context.Context) (list []lease) {
+func (t *inspector) leases(ctx context.Context) (list []lease) {
 	dir, _ := t.addressing(ctx)
 	if dir == "" {
 		return nil
@@ -85,7 +85,7 @@ func (t *Task) leases(ctx context.Context) (list []lease) {
 	return list
 }
 
-func (t *Task) sandboxes(ctx context.Context) ([]cri.Sandbox, error) {
+func (t *inspector) sandboxes(ctx context.Context) ([]cri.Sandbox, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 	defer cancel()
 	return t.Runtime.Sandboxes(ctx)
@@ -170,7 +170,7 @@ func (t *Task) examineFlannel(ctx context.Context, pods []cri.Sandbox) *finding 
 }
 
 // hasLongRun reports whether a pod's container has had the time to start.
-func (t *Task) hasLongRun(ctx context.Context, pod cri.Sandbox) bool {
+func (t *inspector) hasLongRun(ctx context.Context, pod cri.Sandbox) bool {
 	list, _ := t.Runtime.Containers(ctx, cri.Filter{Namespace: pod.Namespace, Pod: pod.Pod})
 	return len(list) > 0 && list[0].State == cri.Running && t.Now().Sub(list[0].CreatedAt) > wait.Busy
 }

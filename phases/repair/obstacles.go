@@ -72,7 +72,7 @@ func (h portHolder) blocks(changes []change) bool {
 // refusedPort matches how Go's package net reports EADDRINUSE.
 var refusedPort = regexp.MustCompile(`:(\d+): bind: ` + syscall.EADDRINUSE.Error())
 
-func (t *Task) portHolders(ctx context.Context, reader string, log []string) (list []portHolder) {
+func (t *inspector) portHolders(ctx context.Context, reader string, log []string) (list []portHolder) {
 	var refused []int
 	for _, match := range refusedPort.FindAllStringSubmatch(strings.Join(log, "\n"), -1) {
 		port, _ := strconv.Atoi(match[1]) // zero is no port
@@ -92,7 +92,7 @@ func (t *Task) portHolders(ctx context.Context, reader string, log []string) (li
 	return list
 }
 
-func (t *Task) portsOf(ctx context.Context, reader string) []int {
+func (t *inspector) portsOf(ctx context.Context, reader string) []int {
 	switch reader {
 	case roster.Etcd, etcdUnit:
 		return []int{2379, 2380, 2381}
@@ -119,7 +119,7 @@ func (t *Task) portsOf(ctx context.Context, reader string) []int {
 }
 
 // unreachableFiles names the files of a component's flags that exist, but not in its container.
-func (t *Task) unreachableFiles(ctx context.Context, component string) (evidence []string) {
+func (t *inspector) unreachableFiles(ctx context.Context, component string) (evidence []string) {
 	pod := t.pod(ctx, component)
 	if pod == nil {
 		return nil

@@ -25,7 +25,7 @@ const (
 	cniResults = "/var/lib/cni/results"
 )
 
-func (t *Task) isDown(ctx context.Context, link string) bool {
+func (t *inspector) isDown(ctx context.Context, link string) bool {
 	const up = 1 // IFF_UP
 	flags, err := strconv.ParseUint(strings.TrimSpace(t.text(ctx, "/sys/class/net/"+link+"/flags")), 0, 32)
 	return err == nil && flags&up == 0
@@ -94,7 +94,7 @@ func (t *Task) examinePodLinks(ctx context.Context, leases []lease, pods []cri.S
 }
 
 // linkOf returns the host's end of a pod's link, "" if it is not known.
-func (t *Task) linkOf(ctx context.Context, pod cri.Sandbox) string {
+func (t *inspector) linkOf(ctx context.Context, pod cri.Sandbox) string {
 	var cached struct {
 		Result struct {
 			Interfaces []struct{ Name, Sandbox string }

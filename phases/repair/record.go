@@ -62,7 +62,7 @@ func readRecordFile(ctx context.Context, files host.Files, file string) (r recor
 }
 
 // recordedReaders returns the services and components, each after those that it needs.
-func (t *Task) recordedReaders(ctx context.Context) []string {
+func (t *inspector) recordedReaders(ctx context.Context) []string {
 	services := slices.DeleteFunc(t.Units(ctx), func(unit string) bool { return !isService(unit) })
 	return append(services, t.components()...)
 }
@@ -72,7 +72,7 @@ func isService(reader string) bool { return path.Ext(reader) == ".service" }
 var unitDirs = []string{"/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"}
 
 // settingsOf returns the existing configuration files of a reader, whoever has written them.
-func (t *Task) settingsOf(ctx context.Context, reader string) (list []string) {
+func (t *inspector) settingsOf(ctx context.Context, reader string) (list []string) {
 	add := func(files ...string) {
 		for _, file := range files {
 			info, err := t.Host.Stat(ctx, file)
@@ -116,7 +116,7 @@ var settingsFlags = []string{
 	"admission-control-config-file", "audit-policy-file", "config", "egress-selector-config-file", "tracing-config-file",
 }
 
-func (t *Task) namedSettings(ctx context.Context, component string) (files []string) {
+func (t *inspector) namedSettings(ctx context.Context, component string) (files []string) {
 	pod := t.pod(ctx, component)
 	if pod == nil {
 		return nil
@@ -132,7 +132,7 @@ func (t *Task) namedSettings(ctx context.Context, component string) (files []str
 }
 
 // unitValues returns the first words of a setting in the files of a unit, if they are paths.
-func (t *Task) unitValues(ctx context.Context, files []string, setting string) (list []string) {
+func (t *inspector) unitValues(ctx context.Context, files []string, setting string) (list []string) {
 	for _, file := range files {
 		for line := range strings.Lines(t.text(ctx, file)) {
 			value, found := strings.CutPrefix(strings.TrimSpace(line), setting+"=")
@@ -213,7 +213,7 @@ func (t *Task) RememberMachine(ctx context.Context, dial contact.Dial) ([]string
 
 // lastEdited returns when the files in which two records differ came into place, or were removed, if that is
 // after they were written.
-func (t *Task) lastEdited(ctx context.Context, old, next record, written time.Time) time.Time {
+func (t *inspector) lastEdited(ctx context.Context, old, next record, written time.Time) time.Time {
 	var paths []string
 	for file, text := range next.Files {
 		if text != old.Files[file] {

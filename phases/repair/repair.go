@@ -22,8 +22,9 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
-// Task is the input of Diagnose and Mend. Diagnose needs only the fields before Remedies.
-type Task struct {
+// inspector looks at a machine. It cannot reach the Remedies, and a method that changes something, or offers a cure,
+// belongs to Task.
+type inspector struct {
 	Host host.Host
 	Machine
 	// Runtime is the one behind Socket, nil on a machine without pods.
@@ -31,6 +32,11 @@ type Task struct {
 	Now     func() time.Time
 	// Healthy gets a health URL of this machine. It returns nil for status 200.
 	Healthy func(ctx context.Context, url string) error
+}
+
+// Task is the input of Diagnose and Mend. Diagnose needs only the fields before Remedies.
+type Task struct {
+	inspector
 	// Software returns the programs and settings that the preparation of a machine installs.
 	Software func(context.Context) []File
 	// Kernel reports whether swap is on although the kubelet refuses that, and which modules are missing.
@@ -115,7 +121,7 @@ type finding struct {
 
 type cure func(context.Context) error
 
-func (t *Task) found(kind nodeinfo.DamageKind, thing string, c nodeinfo.Condition, evidence ...string) *finding {
+func (t *inspector) found(kind nodeinfo.DamageKind, thing string, c nodeinfo.Condition, evidence ...string) *finding {
 	return &finding{
 		Damage: nodeinfo.Damage{Node: t.Name, Kind: kind, Thing: thing, Condition: c, Evidence: evidence},
 		cures:  map[nodeinfo.Remedy]cure{},

@@ -167,7 +167,7 @@ func (t *Task) prescribeChanges(ctx context.Context, f *finding, files []File, r
 }
 
 // linesNamedIn returns the lines of a reader's files with a flag or a value that its log quotes.
-func (t *Task) linesNamedIn(ctx context.Context, reader, log string) (evidence []string) {
+func (t *inspector) linesNamedIn(ctx context.Context, reader, log string) (evidence []string) {
 	for _, file := range t.settingsOf(ctx, reader) {
 		for i, line := range strings.Split(edits.Mask(t.text(ctx, file)), "\n") {
 			parts := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t=\"',{}", r) })

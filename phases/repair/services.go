@@ -40,14 +40,14 @@ const (
 )
 
 // runtimeUnit returns the service behind the runtime's socket, "" if it is not a known one.
-func (t *Task) runtimeUnit() string {
+func (t *inspector) runtimeUnit() string {
 	return map[string]string{
 		"containerd.sock": ContainerdUnit, "crio.sock": "crio.service",
 	}[path.Base(t.Socket)]
 }
 
 // Units returns the units that must be active, each after those that it needs.
-func (t *Task) Units(ctx context.Context) (list []string) {
+func (t *inspector) Units(ctx context.Context) (list []string) {
 	if t.RunsPods() && t.runtimeUnit() != "" {
 		list = append(list, t.runtimeUnit())
 	}
@@ -75,7 +75,7 @@ func (t *Task) Units(ctx context.Context) (list []string) {
 }
 
 // dependents returns what cannot work while a unit is down.
-func (t *Task) dependents(unit string) []string {
+func (t *inspector) dependents(unit string) []string {
 	switch unit {
 	case t.runtimeUnit():
 		return []string{unit, config.KubeletUnit, nodeinfo.AnyPod}
@@ -88,7 +88,7 @@ func (t *Task) dependents(unit string) []string {
 }
 
 // masks returns the links to /dev/null that keep a unit from starting.
-func (t *Task) masks(ctx context.Context, unit string) (links []string) {
+func (t *inspector) masks(ctx context.Context, unit string) (links []string) {
 	for _, dir := range []string{units.Dir, "/run/systemd/system/"} {
 		if info, err := t.Host.Stat(ctx, dir+unit); err == nil && isMask(info) {
 			links = append(links, dir+unit)
@@ -164,7 +164,7 @@ func (t *Task) prescribeFailing(ctx context.Context, f *finding, files []File, r
 }
 
 // refusesCheckpoint reports whether the kubelet's log names one. The stack of a panic may follow that line.
-func (t *Task) refusesCheckpoint(ctx context.Context) bool {
+func (t *inspector) refusesCheckpoint(ctx context.Context) bool {
 	log, _ := t.Host.Probe(ctx, "journalctl", "-u", config.KubeletUnit, "-n", "300", "-o", "cat", "--no-pager")
 	for line := range strings.Lines(string(log)) {
 		isInfo := infoLine.MatchString(line)
@@ -180,7 +180,7 @@ func (t *Task) refusesCheckpoint(ctx context.Context) bool {
 var infoLine = regexp.MustCompile(`^I\d{4} `)
 
 // serviceProblem returns why a unit does not work, although systemd may call it active.
-func (t *Task) serviceProblem(ctx context.Context, unit string, status host.ServiceStatus) error {
+func (t *inspector) serviceProblem(ctx context.Context, unit string, status host.ServiceStatus) error {
 	switch {
 	case status.Rejected:
 		return errors.New("systemd rejects its unit")
@@ -205,7 +205,7 @@ func quote(lines []string) (evidence []string) {
 
 // runtimeProblem returns why a runtime that is active cannot be used. One that
 // does not answer in time is only slow.
-func (t *Task) runtimeProblem(ctx context.Context, unit string, active bool, started time.Time) error {
+func (t *inspector) runtimeProblem(ctx context.Context, unit string, active bool, started time.Time) error {
 	if unit != t.runtimeUnit() || !active {
 		return nil
 	}
@@ -293,7 +293,7 @@ func (t *Task) markOutdated(ctx context.Context, readers ...string) error {
 	return nil
 }
 
-func (t *Task) isOutdated(ctx context.Context, reader string) bool {
+func (t *inspector) isOutdated(ctx context.Context, reader string) bool {
 	return t.exists(ctx, path.Join(outdatedDir, reader))
 }
 

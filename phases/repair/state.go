@@ -29,12 +29,12 @@ import (
 )
 
 // EtcdDataDir returns the directory that this machine's member uses, or has used.
-func (t *Task) EtcdDataDir(ctx context.Context) string {
+func (t *inspector) EtcdDataDir(ctx context.Context) string {
 	return cmp.Or(t.etcdFlags(ctx)("data-dir"), t.Journal.EtcdDataDir, config.DefaultEtcdDir)
 }
 
 // etcdName is the unit or the component that runs this machine's member.
-func (t *Task) etcdName() string {
+func (t *inspector) etcdName() string {
 	if t.EtcdService {
 		return etcdUnit
 	}
@@ -42,7 +42,7 @@ func (t *Task) etcdName() string {
 }
 
 // etcdFails reports whether this machine's member has exited with an error, and its last log lines.
-func (t *Task) etcdFails(ctx context.Context) (bool, []string) {
+func (t *inspector) etcdFails(ctx context.Context) (bool, []string) {
 	if t.EtcdService {
 		if status, _ := t.steadyStatus(ctx, etcdUnit); status.Failed {
 			return true, symptom.Journal(ctx, t.Host, etcdUnit)
@@ -86,7 +86,7 @@ func (t *Task) examineEtcdData(ctx context.Context, causes findings) *finding {
 
 // examineDataDir is for data that looks lost. It finds that etcd is only told to look elsewhere. The data
 // in the former place may be from before a deliberate move, so only the user can choose.
-func (t *Task) examineDataDir(ctx context.Context, dir string) *finding {
+func (t *inspector) examineDataDir(ctx context.Context, dir string) *finding {
 	changes := t.changesOf(ctx, t.etcdName())
 	var places []string
 	for _, text := range readRecord(ctx, t.Host, t.etcdName()).Files {
@@ -112,7 +112,7 @@ var againstData = regexp.MustCompile(`.{0,60}(is out of range \[lastIndex|perman
 	`failed to recover v3 backend|failed to find database snapshot file|found data inconsistency|snapshot not found|crc mismatch).{0,80}`)
 
 // etcdLog returns enough of a failing member's log to reach beyond the stack of a panic.
-func (t *Task) etcdLog(ctx context.Context) string {
+func (t *inspector) etcdLog(ctx context.Context) string {
 	if t.EtcdService {
 		text, _ := t.Host.Probe(ctx, "journalctl", "-u", etcdUnit, "-n", "100", "--since", "-30s", "-o", "cat", "--no-pager")
 		return string(text)
@@ -175,7 +175,7 @@ func (t *Task) replaceMember(ctx context.Context) error {
 
 // judgeDatabase reads the headers of a bbolt file, which is safe while a program uses it
 // (go.etcd.io/bbolt v1.4, internal/common/meta.go).
-func (t *Task) judgeDatabase(ctx context.Context, file string) verdict {
+func (t *inspector) judgeDatabase(ctx context.Context, file string) verdict {
 	const largestPage, pageHeader, checked, slack = 64 << 10, 16, 56, 16
 	head, err := t.Host.ReadHead(ctx, file, largestPage+pageHeader+checked+8)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -216,7 +216,7 @@ const (
 
 var rootSetting = regexp.MustCompile(`(?m)^root *= *["'](/[^"']+)["']`)
 
-func (t *Task) containerdRoot(ctx context.Context) string {
+func (t *inspector) containerdRoot(ctx context.Context) string {
 	if match := rootSetting.FindStringSubmatch(t.text(ctx, containerdConfig)); match != nil {
 		return match[1]
 	}
@@ -224,7 +224,7 @@ func (t *Task) containerdRoot(ctx context.Context) string {
 }
 
 // rebuildingMark exists while the state of containerd is being moved aside.
-func (t *Task) rebuildingMark(ctx context.Context) string {
+func (t *inspector) rebuildingMark(ctx context.Context) string {
 	return path.Join(t.containerdRoot(ctx), ".hactl-rebuilding")
 }
 
@@ -280,7 +280,7 @@ func (t *Task) judgeRuntimeData(ctx context.Context, root string) verdict {
 }
 
 // hasForgottenContainers reports whether containerd has started with a new database beside running containers.
-func (t *Task) hasForgottenContainers(ctx context.Context) bool {
+func (t *inspector) hasForgottenContainers(ctx context.Context) bool {
 	status, _ := t.Host.Services().Status(ctx, ContainerdUnit)
 	var earlier []string
 	for _, id := range t.names(ctx, taskDir) {

@@ -21,7 +21,7 @@ import (
 const mostCheckedTrials = 2
 
 // podServices returns the services whose settings can break pods while they themselves stay healthy.
-func (t *Task) podServices() []string {
+func (t *inspector) podServices() []string {
 	if !t.IsNode() {
 		return nil
 	}
@@ -106,7 +106,7 @@ func causeOf(err error) string {
 }
 
 // systemPods returns the running pods of one of hactl's addons on this node.
-func (t *Task) systemPods(ctx context.Context, name string) []cri.Sandbox {
+func (t *inspector) systemPods(ctx context.Context, name string) []cri.Sandbox {
 	pods, _ := t.sandboxes(ctx) // a runtime that does not answer is other damage
 	return slices.DeleteFunc(pods, func(p cri.Sandbox) bool {
 		return !p.Ready || p.Namespace != metav1.NamespaceSystem || !strings.HasPrefix(p.Pod, name+"-")

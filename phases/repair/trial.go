@@ -63,7 +63,7 @@ type trialError struct {
 func (e *trialError) Unwrap() error { return e.error }
 
 // lastWords returns the end of the log of a unit, or of a component's latest container.
-func (t *Task) lastWords(ctx context.Context, reader string) string {
+func (t *inspector) lastWords(ctx context.Context, reader string) string {
 	if isService(reader) {
 		return strings.Join(symptom.Journal(ctx, t.Host, reader), "\n")
 	}

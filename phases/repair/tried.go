@@ -16,7 +16,7 @@ const (
 	triedLimit = 1 << 20
 )
 
-func (t *Task) readTried(ctx context.Context) (list []nodeinfo.Damage) {
+func (t *inspector) readTried(ctx context.Context) (list []nodeinfo.Damage) {
 	data, _ := t.Host.ReadHead(ctx, triedFile, triedLimit)
 	if json.Unmarshal(data, &list) != nil { // it only adds to the evidence
 		return nil
@@ -45,7 +45,7 @@ func (t *Task) RecordTried(ctx context.Context, scope nodeinfo.Scope, left []nod
 }
 
 // WithTried adds to damage what earlier repairs have tried.
-func (t *Task) WithTried(ctx context.Context, list []nodeinfo.Damage) []nodeinfo.Damage {
+func (t *inspector) WithTried(ctx context.Context, list []nodeinfo.Damage) []nodeinfo.Damage {
 	if len(list) == 0 {
 		return list
 	}

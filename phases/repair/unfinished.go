@@ -74,7 +74,7 @@ func (t *Task) interrupted(ctx context.Context, p state.Pending) *finding {
 }
 
 // explains reports whether an operation may itself have caused what looks like damage.
-func (t *Task) explains(p state.Pending, f *finding) bool {
+func (t *inspector) explains(p state.Pending, f *finding) bool {
 	ofMachine := slices.Contains([]nodeinfo.DamageKind{nodeinfo.KindDisk, nodeinfo.KindKernel, nodeinfo.KindRuntimeData}, f.Kind) ||
 		f.Thing == t.runtimeUnit() || strings.HasPrefix(f.Thing, "/etc/containerd/")
 	// hactl replaces a file in one step, so it leaves none like this.
@@ -154,7 +154,7 @@ func replacementOf(p state.Pending) string {
 }
 
 // needsCopy reports whether the finding of a mark must wait, because its copy is a remedy for a component that fails.
-func (t *Task) needsCopy(ctx context.Context, p state.Pending, mark *finding) bool {
+func (t *inspector) needsCopy(ctx context.Context, p state.Pending, mark *finding) bool {
 	isRemedy := p.Op == state.ManifestSwap && mark.Thing == replacementOf(p) && mayTryManifest(ctx, t.Host, p.Copy)
 	return isRemedy && t.doesItsJob(ctx, componentOf(p.Copy)) != nil
 }
@@ -181,7 +181,7 @@ func (t *Task) settleMark(ctx context.Context, p state.Pending) error {
 }
 
 // readReleasedTrial returns the copy that the mark of an earlier release names, nil if that is gone.
-func (t *Task) readReleasedTrial(ctx context.Context) *state.Copy {
+func (t *inspector) readReleasedTrial(ctx context.Context) *state.Copy {
 	// Kept is "" if there was no file. SHA256 is the digest of the content on trial.
 	var m struct{ File, Reader, Failing, Kept, SHA256 string }
 	err := json.Unmarshal([]byte(t.text(ctx, state.TrialFile)), &m)

@@ -42,7 +42,7 @@ func (t *Task) examineGuard(ctx context.Context) *finding {
 
 const flannelLog = "crictl logs $(crictl ps -q --name flannel)"
 
-func (t *Task) examineChains(ctx context.Context, record vxlanguard.Record, family vxlanguard.Family) *finding {
+func (t *inspector) examineChains(ctx context.Context, record vxlanguard.Record, family vxlanguard.Family) *finding {
 	rules, unreadable := record.Rules(ctx, host.AsMachine(t.Host), family)
 	if refused := t.refusedNodes(ctx, record, family, rules); len(refused) > 0 {
 		return t.found(nodeinfo.KindFirewall, "the list of nodes that may send into flannel's tunnel", nodeinfo.Outdated,
@@ -70,7 +70,7 @@ func (t *Task) examineChains(ctx context.Context, record vxlanguard.Record, fami
 }
 
 // purposeOf names a chain, and says what happens without it. It returns "" for one that has nothing to protect.
-func (t *Task) purposeOf(ctx context.Context, chain vxlanguard.Chain, family vxlanguard.Family) (thing, harm string) {
+func (t *inspector) purposeOf(ctx context.Context, chain vxlanguard.Chain, family vxlanguard.Family) (thing, harm string) {
 	switch chain {
 	case vxlanguard.NodesChain:
 		return "the rule that admits only nodes to flannel's port",
@@ -89,7 +89,9 @@ func (t *Task) purposeOf(ctx context.Context, chain vxlanguard.Chain, family vxl
 }
 
 // refusedNodes returns the nodes whose packets the rules still drop after the script has had time to admit them.
-func (t *Task) refusedNodes(ctx context.Context, record vxlanguard.Record, family vxlanguard.Family, rules vxlanguard.Rules) []string {
+func (t *inspector) refusedNodes(
+	ctx context.Context, record vxlanguard.Record, family vxlanguard.Family, rules vxlanguard.Rules,
+) []string {
 	if !rules.InForce(vxlanguard.NodesChain) {
 		return nil
 	}
@@ -112,7 +114,7 @@ func (t *Task) refusedNodes(ctx context.Context, record vxlanguard.Record, famil
 }
 
 // publicAddresses returns the public addresses on which flannel listens.
-func (t *Task) publicAddresses(ctx context.Context, family vxlanguard.Family) (public []string) {
+func (t *inspector) publicAddresses(ctx context.Context, family vxlanguard.Family) (public []string) {
 	out, _ := t.Host.Probe(ctx, "ip", "-o", "address", "show") // without it, none is known
 	for line := range strings.Lines(string(out)) {
 		words := strings.Fields(line) // "2: eth0 inet 203.0.113.5/24 scope global eth0"

@@ -25,7 +25,7 @@ import (
 
 // steadyStatus returns that of a unit. One that systemd has just restarted is watched until it exits
 // again or has stayed up, because a crash loop looks healthy for a moment in each round.
-func (t *Task) steadyStatus(ctx context.Context, unit string) (host.ServiceStatus, error) {
+func (t *inspector) steadyStatus(ctx context.Context, unit string) (host.ServiceStatus, error) {
 	first, err := t.Host.Services().Status(ctx, unit)
 	if err != nil || first.Restarts == 0 {
 		return first, err
@@ -54,7 +54,7 @@ func isInTransit(s host.ServiceStatus) bool {
 }
 
 // hasLoaded reports whether the running process of a reader has read files that were last written then.
-func (t *Task) hasLoaded(ctx context.Context, reader string, written time.Time) bool {
+func (t *inspector) hasLoaded(ctx context.Context, reader string, written time.Time) bool {
 	if !isService(reader) {
 		list, _ := t.containers(ctx, reader)
 		return len(list) > 0 && !list[0].CreatedAt.Before(written)
@@ -75,7 +75,7 @@ func (t *Task) hasLoaded(ctx context.Context, reader string, written time.Time) 
 func isUnitFile(file string) bool { return strings.Contains(file, "/systemd/system/") }
 
 // doesItsJob returns nil if a unit or component shows, on this machine, that it works.
-func (t *Task) doesItsJob(ctx context.Context, reader string) error {
+func (t *inspector) doesItsJob(ctx context.Context, reader string) error {
 	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 	defer cancel()
 	if !isService(reader) {
@@ -100,7 +100,7 @@ func (t *Task) doesItsJob(ctx context.Context, reader string) error {
 	return t.balancerProblem(ctx, reader)
 }
 
-func (t *Task) componentWorks(ctx context.Context, component string) error {
+func (t *inspector) componentWorks(ctx context.Context, component string) error {
 	pod := t.pod(ctx, component)
 	list, err := t.containers(ctx, component)
 	if err != nil || pod == nil || len(list) == 0 || list[0].State != cri.Running {
@@ -119,7 +119,7 @@ func (t *Task) componentWorks(ctx context.Context, component string) error {
 }
 
 // kubeletProblem finds a kubelet that stays up, but has lost the flags that make it a node.
-func (t *Task) kubeletProblem(ctx context.Context) error {
+func (t *inspector) kubeletProblem(ctx context.Context) error {
 	unit, err := kubeletconf.ReadUnit(ctx, t.Host)
 	command := unit.Command(ctx, t.Host)
 	if err != nil || !command.IsKubelet() {
@@ -147,7 +147,7 @@ var everyAddress = regexp.MustCompile(`(?m)^\s*(bind +(\*|::|0\.0\.0\.0)?:|liste
 
 // balancerProblem returns why no request passes through a load balancer here, although one of its
 // servers answers. A timeout is no such reason.
-func (t *Task) balancerProblem(ctx context.Context, unit string) error {
+func (t *inspector) balancerProblem(ctx context.Context, unit string) error {
 	file := balancerFileOf(unit)
 	if file == "" {
 		return nil
