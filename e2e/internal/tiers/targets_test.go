@@ -35,6 +35,29 @@ func TestEveryTestHasATarget(t *testing.T) {
 	}
 }
 
+// TestLabFilesNameTheirSubject keeps the names SUBJECT_what_test.go. It also finds a name that ends like
+// another platform, such as machine_arm64_test.go, which Go would silently leave out.
+func TestLabFilesNameTheirSubject(t *testing.T) {
+	t.Chdir("../../..")
+	subjects := []string{
+		"machine", "bootstrap", "node", "controlplane", "certs", "etcd", "datastore", "lb", "addons", "upgrade", "health",
+		"cluster", "docs", "bench", "harness",
+	}
+	files, err := fs.Glob(os.DirFS("e2e"), "*_test.go")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no tests in e2e: %v", err)
+	}
+	for _, file := range files {
+		subject, what, _ := strings.Cut(strings.TrimSuffix(file, "_test.go"), "_")
+		if !slices.Contains(subjects, subject) || what == "" {
+			t.Errorf("e2e/%s: call it SUBJECT_what_test.go, with one of the subjects %q", file, subjects)
+		}
+		if !(testFunc{pkg: "./e2e", file: file}).builds(t, "e2e", "soak") {
+			t.Errorf("e2e/%s is not built with the tags e2e and soak", file)
+		}
+	}
+}
+
 type testFunc struct{ pkg, file, name, body string }
 
 var declaration = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TF]\)`)
@@ -87,7 +110,7 @@ func (f testFunc) target(t *testing.T, shards []shard) string {
 		return ""
 	case f.pkg == "./e2e", f.pkg == "./config/kubeadm":
 		return "e2e"
-	case strings.Contains(read(t, "e2e/ports_test.go"), `"`+f.name+`"`): // on a node
+	case strings.Contains(read(t, "e2e/machine_port_suites_test.go"), `"`+f.name+`"`): // on a node
 		return "e2e"
 	}
 	return ""
