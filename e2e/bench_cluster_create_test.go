@@ -3,16 +3,8 @@
 package e2e
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"os/exec"
-	"syscall"
 	"testing"
-	"time"
 
-	"github.com/hactl/hactl/e2e/build"
-	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -58,82 +50,12 @@ func BenchmarkFleet(b *testing.B) {
 	b.ReportMetric(create/kubeadm, "apply/kubeadm")
 }
 
-// installCrictl adds the one binary that node prepare would miss on the lab's nodes.
-func installCrictl(b testing.TB, lab *nodes.Lab) {
-	bare, err := build.EnsureBare(b.Context(), build.Options{})
-	if err != nil {
-		b.Fatal(err)
-	}
-	dir := b.TempDir()
-	const unpack = `tar -C "$0" -xf "$(find "$1" -name 'crictl-*.tar.gz' | sort | tail -1)"`
-	if out, err := exec.Command("sh", "-c", unpack, dir, bare.Mirror.Files).CombinedOutput(); err != nil {
-		b.Fatalf("%v: %s", err, out)
-	}
-	if err := lab.Install(b.Context(), dir+"/crictl", "/usr/local/bin/crictl", 0o755); err != nil {
-		b.Fatal(err)
-	}
-}
-
 // timeOnLaptop runs scripts in a new lab, and returns the seconds of each.
 func timeOnLaptop(b *testing.B, scripts ...string) (seconds []float64) {
 	f := startBench(b, nodes.Options{Name: "bench-fleet", ControlPlanes: 3, Workers: 1, LoadBalancers: 1}, benchedFleet)
 	defer f.down()
 	for _, script := range scripts {
 		seconds = append(seconds, f.time(script))
-	}
-	return seconds
-}
-
-// benchLab is a lab with a laptop, which has /root/cluster.yaml.
-type benchLab struct {
-	*nodes.Lab
-	b        *testing.B
-	operator *nodes.Node
-}
-
-// startBench takes the format of the file, with places for the version and the endpoint.
-func startBench(b *testing.B, o nodes.Options, format string) *benchLab {
-	ctx := b.Context()
-	lab, err := nodes.Up(ctx, o)
-	if err != nil {
-		b.Fatal(err)
-	}
-	f := &benchLab{Lab: lab, b: b}
-	b.Cleanup(f.down)
-	installCrictl(b, lab)
-	if f.operator, err = laptop.Add(ctx, lab, binary); err != nil {
-		b.Fatal(err)
-	}
-	file := laptop.Localize(lab, fmt.Sprintf(format, lab.Versions().Kubernetes, lab.Endpoint()))
-	if err := errors.Join(lab.InstallHactl(ctx, binary), f.operator.WriteFile(ctx, "/root/cluster.yaml", []byte(file), 0o600)); err != nil {
-		b.Fatal(err)
-	}
-	syscall.Sync() // or writing out the lab would delay etcd
-	return f
-}
-
-func (f *benchLab) down() {
-	if f.Lab == nil {
-		return
-	}
-	if err := f.Down(context.WithoutCancel(f.b.Context())); err != nil {
-		f.b.Error(err)
-	}
-	f.Lab = nil
-}
-
-// time runs a script on the laptop, and returns its seconds.
-func (f *benchLab) time(script string) float64 {
-	began := time.Now()
-	r, err := f.operator.Run(f.b.Context(), "env", "-C", "/root", "version="+f.Versions().Kubernetes, "endpoint="+f.Endpoint(),
-		"ignore=--ignore-preflight-errors="+f.IgnoredChecks(), "sh", "-ec", laptop.Localize(f.Lab, script))
-	if err != nil {
-		f.b.Fatal(err)
-	}
-	seconds := time.Since(began).Seconds()
-	f.b.Logf("%.12q: %.1f s", script, seconds)
-	if testing.Verbose() {
-		f.b.Logf("%s", r.Stderr)
 	}
 	return seconds
 }

@@ -51,39 +51,6 @@ func checkDryRun(t *testing.T, w *watched, flags []string) {
 	t.Run("Objects", func(t *testing.T) { sameObjects(t, n, a) })
 }
 
-// byOthers matches files that the services of a node write, and the records of a passed check. A dry run does
-// not list them.
-var byOthers = regexp.MustCompile(`^(/var/lib/hactl/last-worked|/var/lib/containerd|/var/lib/etcd/member|/var/lib/kubelet/(pki|pods|plugins|plugins_registry|` +
-	`device-plugins|checkpoints|actuated_pods_state|allocated_pods_state|cpu_manager_state|memory_manager_state|dra_manager_state|pod-resources|pods-api|userns|image_manager|\.lock)|` +
-	`/var/log|/var/lib/systemd|/var/cache|/var/tmp|/etc/\.updated|/var/\.updated|/opt/cni|/etc/cni|/var/lib/cni|/var/lib/dbus|/usr/libexec/kubernetes|/tmp)(/|$)|/\.[^/]*\.lock$`)
-
-// machineFiles returns the mode and digest of every file and directory on the
-// machine's disk.
-func machineFiles(t *testing.T, n *nodes.Node) map[string]string {
-	t.Helper()
-	const script = `no='-path /var/lib/containerd -o -path /usr -o -path /proc -o -path /sys -o -path /run -o -path /dev'
-nor="$no -o -path /var/lib/etcd/member -o -path /var/log"
-for d in / /var/lib/kubelet /var/lib/etcd; do
-find $d -xdev \( $no \) -prune -o -type d -printf 'd %m - %p\n'
-find $d -xdev \( $nor \) -prune -o -type f -size -10M -printf 'f %m - %p\n'
-find $d -xdev \( $nor \) -prune -o -type f -size -10M -print0 | xargs -0 -r sha256sum -- || true
-done`
-	out := map[string]string{}
-	for line := range strings.Lines(must(t, n, "sh", "-c", script)) {
-		line = strings.TrimSuffix(line, "\n")
-		if sum, file, ok := strings.Cut(line, "  "); ok && len(sum) == 64 {
-			if at := out[file]; at != "" {
-				out[file] = strings.TrimSuffix(at, "-") + sum
-			}
-			continue
-		}
-		if parts := strings.SplitN(line, " ", 4); len(parts) == 4 && !byOthers.MatchString(parts[3]) {
-			out[parts[3]] = strings.Join(parts[:3], " ")
-		}
-	}
-	return out
-}
-
 // sameFiles compares files and directories with their modes, and returns the number
 // of changed ones.
 func sameFiles(t *testing.T, a dryRunResult, before, after map[string]string) int {

@@ -65,16 +65,6 @@ func TestInit(t *testing.T) {
 	t.Run("TokenExpires", func(t *testing.T) { tokenExpires(t, cp) })
 }
 
-// initResult has the needed fields of the JSON result.
-type initResult struct {
-	Node, Endpoint, CertificateKey string
-	Join                           struct{ Token, CACertHash, ControlPlaneCommand, WorkerCommand string }
-	Certificates                   []struct {
-		Path    string
-		Expires time.Time
-	}
-}
-
 func firstInit(t *testing.T, cp *nodes.Node, flags []string) initResult {
 	o, peak := measured(t, cp, append(flags, "-o", "json")...)
 	if o.code != 0 {

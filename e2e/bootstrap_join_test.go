@@ -5,7 +5,6 @@ package e2e
 import (
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -39,20 +38,6 @@ func TestJoin(t *testing.T) {
 	t.Run("OneDead", func(t *testing.T) { oneDead(t, p, r) })
 	t.Run("Reset", func(t *testing.T) { resets(t, lab) })
 	t.Run("HostileWorker", checkNotContacted)
-}
-
-// joinAtOnce starts all joins in the same second.
-func joinAtOnce(t *testing.T, lab *nodes.Lab, r initResult, names ...string) {
-	began := time.Now()
-	var running sync.WaitGroup
-	for _, name := range names {
-		running.Go(func() {
-			o := mustJoin(t, lab.Node(name), r)
-			t.Logf("%s joined in %.1f s", name, o.took.Seconds())
-		})
-	}
-	running.Wait()
-	t.Logf("all joins took %.1f s", time.Since(began).Seconds())
 }
 
 // joinAgain runs the same command on joined nodes: nothing may change.

@@ -5,7 +5,6 @@ package e2e
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hactl/hactl/e2e/nodes"
 )
@@ -21,18 +20,6 @@ func TestInterop(t *testing.T) {
 		}
 	}
 	t.Run("ClusterOfHactl", func(t *testing.T) { clusterOfHactl(t, lab) })
-}
-
-// runKubeadm runs kubeadm on a node.
-func runKubeadm(t *testing.T, lab *nodes.Lab, n *nodes.Node, args ...string) string {
-	t.Helper()
-	if checks := lab.IgnoredChecks(); checks != "" {
-		args = append(args, "--ignore-preflight-errors="+checks)
-	}
-	began := time.Now()
-	out := must(t, n, append([]string{"kubeadm"}, args...)...)
-	t.Logf("kubeadm %s of %s took %.1f s", args[0], n.Name(), time.Since(began).Seconds())
-	return out
 }
 
 // clusterOfKubeadm joins nodes with hactl to a cluster of kubeadm, using kubeadm's join

@@ -43,8 +43,6 @@ func ofPhase(leaf string) []string {
 	return []string{"--config", initFile}
 }
 
-const initFile = "/root/init.yaml"
-
 // initConfig writes the configuration of a cluster of one node, whose endpoint is the
 
 // node's name.

@@ -33,16 +33,6 @@ func tokens(t *testing.T, cp *nodes.Node) {
 	t.Run("User", func(t *testing.T) { userKubeconfig(t, cp) })
 }
 
-// ok runs hactl, which must succeed, and returns its standard output, trimmed.
-func ok(t *testing.T, cp *nodes.Node, args ...string) string {
-	t.Helper()
-	o := hactl(t, cp, args...)
-	if o.code != 0 {
-		t.Fatalf("hactl %s: exit code %d\n%s%s", strings.Join(args, " "), o.code, o.stdout, o.stderr)
-	}
-	return strings.TrimSpace(o.stdout)
-}
-
 // created runs token create and returns its result.
 func created(t *testing.T, cp *nodes.Node, args ...string) (r createdToken) {
 	t.Helper()

@@ -13,12 +13,6 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-const (
-	pkiDir = "/etc/kubernetes/pki"
-	// handDir is the directory of files that were copied by hand.
-	handDir = "/root/certs"
-)
-
 // sharedNames are the files to copy by hand for stacked etcd.
 var sharedNames = []string{"ca.crt", "ca.key", "sa.key", "sa.pub", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key"}
 
@@ -108,27 +102,6 @@ func sharedFiles(t *testing.T, n *nodes.Node) map[string]string {
 		found[name] = string(data)
 	}
 	return found
-}
-
-// copyFile copies a file to another node and path.
-func copyFile(t *testing.T, from *nodes.Node, file string, to *nodes.Node, target string) {
-	t.Helper()
-	data, err := from.ReadFile(t.Context(), file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	must(t, to, "mkdir", "-p", path.Dir(target))
-	if err := to.WriteFile(t.Context(), target, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// copyDir copies all files below a directory to another node and path.
-func copyDir(t *testing.T, from *nodes.Node, dir string, to *nodes.Node, target string) {
-	t.Helper()
-	for file := range strings.FieldsSeq(must(t, from, "find", dir, "-type", "f")) {
-		copyFile(t, from, file, to, path.Join(target, strings.TrimPrefix(file, dir)))
-	}
 }
 
 // byArchive checks what must be refused, and then follows the page.

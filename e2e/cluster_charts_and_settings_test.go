@@ -61,16 +61,6 @@ func (f *fleetLab) describeWhole(t *testing.T, software build.Software) {
 	f.edit(t, "kind: ClusterConfiguration\n", "kind: ClusterConfiguration\nproxy: {disabled: true}\n")
 }
 
-// with returns a copy of f whose file has these replacements.
-func (f *fleetLab) with(t *testing.T, pairs ...string) *fleetLab {
-	t.Helper()
-	other := *f
-	for pair := range slices.Chunk(pairs, 2) {
-		other.edit(t, pair[0], pair[1])
-	}
-	return &other
-}
-
 // TestFileCharts creates a cluster from a file with all kinds of settings, and edits them.
 func TestFileCharts(t *testing.T) {
 	f, software := startSite(t, nodes.Options{Name: "file-charts", ControlPlanes: 3, Workers: 1}, "stacked")

@@ -11,8 +11,6 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-const localMirror = "kind: Hosts\nsoftware: {mirror: " + build.MirrorDir + "}\n"
-
 // TestFleetTakeover imports a cluster of kubeadm v1.33 with a manual change and packaged
 // kubelets, and takes it to v1.37 with one apply.
 func TestFleetTakeover(t *testing.T) {

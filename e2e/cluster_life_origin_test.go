@@ -190,5 +190,3 @@ func (l *lifeLab) hosts(roles ...lifetest.Role) (machines []*nodes.Node) {
 	}
 	return machines
 }
-
-func (l *lifeLab) plane() *nodes.Node { return l.hosts(lifetest.ControlPlane)[0] }

@@ -19,21 +19,6 @@ import (
 	"github.com/hactl/hactl/internal/lifetest"
 )
 
-// lifeLab is a cluster with an application, a local volume and the lab's operator, which goes through a life.
-type lifeLab struct {
-	*fleetLab
-	life lifetest.Life
-	site lifetest.Site
-	// charts is the directory of packCharts, and helm its program if the mirror lacks that.
-	charts, helm string
-
-	// now is the cluster after the last step, and settings are those of its processes.
-	now      lifetest.Cluster
-	settings map[string]processSettings
-	clients  *load.Load
-	ledger   load.Ledger
-}
-
 // TestShortLife is one fixed life. It runs alone, because its application must stay available. The
 // answers of its hosts are those that the simulated hosts of package cluster must give.
 func TestShortLife(t *testing.T) {

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,10 +11,6 @@ import (
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
 )
-
-func (f *fleetLab) allButLaptop() []*nodes.Node {
-	return slices.DeleteFunc(f.Nodes(), func(n *nodes.Node) bool { return n == f.laptop })
-}
 
 // changeSubnet moves all hosts from 10.FROM.0.0/24 to 10.TO.0.0/24, whose router is the laptop, and corrects the file.
 func (f *fleetLab) changeSubnet(t *testing.T, from, to int) {

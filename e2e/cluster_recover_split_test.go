@@ -42,14 +42,6 @@ func TestSplitEtcdHosts(t *testing.T) {
 	t.Run("KeepMajority", func(t *testing.T) { f.endsSplit(t, planes, "etcd-1", "etcd-1") })
 }
 
-func startFrugalFleet(t *testing.T, o nodes.Options, example string) *fleetLab {
-	f := startFleet(t, o, example)
-	for _, n := range f.Nodes() {
-		makeFrugal(t, n)
-	}
-	return f
-}
-
 // serveAll checks that each API server has only the wanted one of some objects.
 func (f *fleetLab) serveAll(t *testing.T, planes []string, kind, want string, among ...string) {
 	t.Helper()

@@ -55,15 +55,6 @@ func TestFleetSingle(t *testing.T) {
 	})
 }
 
-const commandRecord = "/run/ssh-commands"
-
-// recordCommands gives a user a login script that prints text, and records what arrives over SSH.
-func recordCommands(t *testing.T, n *nodes.Node, home string) {
-	t.Helper()
-	const script = `echo Welcome; echo Authorized use only >&2; echo "$BASH_EXECUTION_STRING" >>` + commandRecord
-	must(t, n, "sh", "-ec", `echo "$0" >"$1/.bashrc"; install -m 666 /dev/null "$2"`, script, home, commandRecord)
-}
-
 // applyAsPlanned checks that plan leaves the hosts alone, and that apply sends them the plan's commands.
 func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 	t.Helper()

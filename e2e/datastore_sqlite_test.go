@@ -14,25 +14,6 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// withKine boots a lab whose nodes have kine.
-func withKine(t *testing.T, o nodes.Options) *nodes.Lab {
-	t.Helper()
-	lab := start(t, o)
-	installKine(t, lab)
-	return lab
-}
-
-func installKine(t *testing.T, lab *nodes.Lab) {
-	t.Helper()
-	kine, err := build.Kine(t.Context(), build.Options{Progress: os.Stderr})
-	if err == nil {
-		err = lab.Install(t.Context(), kine, "/usr/local/bin/kine", 0o755)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // TestSQLite runs a cluster on SQLite. The subtests run in order.
 func TestSQLite(t *testing.T) {
 	t.Parallel()

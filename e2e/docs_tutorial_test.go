@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,42 +10,11 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// newcomer is a lab as a new user has it: hosts without software, and a laptop that has not seen them.
-type newcomer struct{ *fleetLab }
-
-func startNewcomer(t *testing.T, o nodes.Options) newcomer {
-	t.Helper()
-	o.Bare = true
-	f := startFleet(t, o, "stacked")
-	programs, err := build.Programs(t.Context(), build.Options{}, build.Current)
-	if err == nil {
-		err = f.laptop.CopyTo(t.Context(), filepath.Join(programs, "kubectl"), "/usr/local/bin/kubectl", 0o755)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range f.Nodes() {
-		newcomer{f}.nameMirrors(t, n)
-	}
-	return newcomer{f}
-}
-
 // nameMirrors puts them into a host's settings, so that the cluster's file needs no line for the lab.
 func (f newcomer) nameMirrors(t *testing.T, n *nodes.Node) {
 	t.Helper()
 	const script = `mkdir -p /etc/hactl; printf 'mirror: %s\nregistry-mirror: %s\n' "$HACTL_MIRROR" "$HACTL_REGISTRY_MIRROR" >>/etc/hactl/config.yaml`
 	must(t, n, "sh", "-ec", script)
-}
-
-// forgetHosts leaves the laptop only the key that openPage has given it.
-func (f newcomer) forgetHosts(t *testing.T) {
-	t.Helper()
-	f.onLaptop(t, "cd .ssh; rm -f config known_hosts; ssh-keygen -y -f id_ed25519 >id_ed25519.pub")
-}
-
-func (f newcomer) onLaptop(t *testing.T, script string) string {
-	t.Helper()
-	return must(t, f.laptop, "env", "-C", "/root", "sh", "-ec", script)
 }
 
 func TestTutorial(t *testing.T) {

@@ -5,7 +5,6 @@ package e2e
 import (
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -37,16 +36,6 @@ func TestEtcdHosts(t *testing.T) {
 	}
 }
 
-// mustHactl runs hactl, which must succeed.
-func mustHactl(t *testing.T, n *nodes.Node, args ...string) outcome {
-	t.Helper()
-	o := hactl(t, n, args...)
-	if o.code != 0 {
-		t.Fatalf("%s: hactl %s: exit code %d after %.1f s\n%s%s", n.Name(), strings.Join(args, " "), o.code, o.took.Seconds(), o.stdout, o.stderr)
-	}
-	return o
-}
-
 // etcdHostInit creates the first member: a dry run, a real run, and the same again.
 func etcdHostInit(t *testing.T, lab *nodes.Lab) {
 	n := lab.Node("worker-1")
@@ -64,39 +53,6 @@ func etcdHostInit(t *testing.T, lab *nodes.Lab) {
 			t.Errorf("second run: %s changed something", e.Phase)
 		}
 	}
-}
-
-// etcdHostJoin joins two more hosts at the same time, one with a static pod.
-func etcdHostJoin(t *testing.T, lab *nodes.Lab) {
-	first := lab.Node("worker-1")
-	url := fmt.Sprintf("https://%s:2379", first.Address())
-	var running sync.WaitGroup
-	for name, runtime := range map[string]string{"worker-2": "static-pod", "worker-3": "systemd"} {
-		n := lab.Node(name)
-		if o := hactl(t, n, "etcd", "join", url); o.code != 1 || !strings.Contains(o.stderr, "--for-member "+name+"=") {
-			t.Errorf("%s without certificates: exit code %d\n%s", name, o.code, o.stderr)
-		}
-		dir := "/root/" + name
-		mustHactl(t, first, "etcd", "credentials", "export", "--for-member", fmt.Sprintf("%s=%s", name, n.Address()), "--directory", dir)
-		copyDir(t, first, dir, n, "/etc/kubernetes/pki")
-		running.Go(func() {
-			o := hactl(t, n, "etcd", "join", url, "--runtime", runtime)
-			if o.code != 0 {
-				t.Errorf("%s: exit code %d\n%s%s", name, o.code, o.stdout, o.stderr)
-			}
-			t.Logf("%s joined as %s in %.1f s\n%s%s", name, runtime, o.took.Seconds(), o.stderr, o.stdout)
-		})
-	}
-	running.Wait()
-	if t.Failed() {
-		return
-	}
-	healthyMembers(t, first, "worker-1", "worker-2", "worker-3")
-	if o := run(t, lab.Node("worker-2"), "test", "-e", "/etc/kubernetes/pki/etcd/ca.key"); o.code == 0 {
-		t.Error("the CA's key was copied from the first host")
-	}
-	t.Log(mustHactl(t, lab.Node("worker-2"), "etcd", "status").stdout)
-	mustHactl(t, lab.Node("worker-2"), "etcd", "join", url) // nothing to do
 }
 
 // etcdHostReplaced gives a static pod and a service new data from the other members. The first

@@ -121,13 +121,3 @@ func (f *fleetLab) keepsUpkeep(t *testing.T, members []string) {
 		prints(t, f.Node(name), script, "active active hactl_certs_renewal_failed 0 hactl_snapshot_run_failed 0 hactl_snapshot_unrestorable 0")
 	}
 }
-
-// useLabNetwork replaces the example's flannel, for which prepared nodes have no image.
-func (f *fleetLab) useLabNetwork(t *testing.T) {
-	t.Helper()
-	f.edit(t, "podNetwork: flannel\n", "")
-	f.edit(t, "kubernetesVersion:", "networking: {podSubnet: "+podCIDR+"}\nkubernetesVersion:")
-	if err := f.PodNetwork(t.Context(), podCIDR); err != nil {
-		t.Fatal(err)
-	}
-}

@@ -13,11 +13,6 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-const (
-	savedFile = "/root/saved.snapshot"
-	bigMaps   = 110 // of 900 kB each
-)
-
 // TestRestore loses all control planes, and brings the cluster back from a snapshot: on a
 // machine with another name and address, and on three empty ones. The subtests run in order.
 func TestRestore(t *testing.T) {

@@ -4,10 +4,15 @@ package e2e
 
 import (
 	"encoding/json"
+	"fmt"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -179,4 +184,85 @@ func isClean(t *testing.T, n *nodes.Node) {
 func offerNetwork(t *testing.T, lab *nodes.Lab) {
 	t.Helper()
 	fatalIf(t, lab.PodNetwork(t.Context(), podCIDR))
+}
+
+// initResult has the needed fields of the JSON result.
+type initResult struct {
+	Node, Endpoint, CertificateKey string
+	Join                           struct{ Token, CACertHash, ControlPlaneCommand, WorkerCommand string }
+	Certificates                   []struct {
+		Path    string
+		Expires time.Time
+	}
+}
+
+// joinAtOnce starts all joins in the same second.
+func joinAtOnce(t *testing.T, lab *nodes.Lab, r initResult, names ...string) {
+	began := time.Now()
+	var running sync.WaitGroup
+	for _, name := range names {
+		running.Go(func() {
+			o := mustJoin(t, lab.Node(name), r)
+			t.Logf("%s joined in %.1f s", name, o.took.Seconds())
+		})
+	}
+	running.Wait()
+	t.Logf("all joins took %.1f s", time.Since(began).Seconds())
+}
+
+// etcdHostJoin joins two more hosts at the same time, one with a static pod.
+func etcdHostJoin(t *testing.T, lab *nodes.Lab) {
+	first := lab.Node("worker-1")
+	url := fmt.Sprintf("https://%s:2379", first.Address())
+	var running sync.WaitGroup
+	for name, runtime := range map[string]string{"worker-2": "static-pod", "worker-3": "systemd"} {
+		n := lab.Node(name)
+		if o := hactl(t, n, "etcd", "join", url); o.code != 1 || !strings.Contains(o.stderr, "--for-member "+name+"=") {
+			t.Errorf("%s without certificates: exit code %d\n%s", name, o.code, o.stderr)
+		}
+		dir := "/root/" + name
+		mustHactl(t, first, "etcd", "credentials", "export", "--for-member", fmt.Sprintf("%s=%s", name, n.Address()), "--directory", dir)
+		copyDir(t, first, dir, n, "/etc/kubernetes/pki")
+		running.Go(func() {
+			o := hactl(t, n, "etcd", "join", url, "--runtime", runtime)
+			if o.code != 0 {
+				t.Errorf("%s: exit code %d\n%s%s", name, o.code, o.stdout, o.stderr)
+			}
+			t.Logf("%s joined as %s in %.1f s\n%s%s", name, runtime, o.took.Seconds(), o.stderr, o.stdout)
+		})
+	}
+	running.Wait()
+	if t.Failed() {
+		return
+	}
+	healthyMembers(t, first, "worker-1", "worker-2", "worker-3")
+	if o := run(t, lab.Node("worker-2"), "test", "-e", "/etc/kubernetes/pki/etcd/ca.key"); o.code == 0 {
+		t.Error("the CA's key was copied from the first host")
+	}
+	t.Log(mustHactl(t, lab.Node("worker-2"), "etcd", "status").stdout)
+	mustHactl(t, lab.Node("worker-2"), "etcd", "join", url) // nothing to do
+}
+
+func reset(t *testing.T, n *nodes.Node, more ...string) {
+	t.Helper()
+	mustHactl(t, n, append([]string{"reset", "--force"}, more...)...)
+}
+
+// withKine boots a lab whose nodes have kine.
+func withKine(t *testing.T, o nodes.Options) *nodes.Lab {
+	t.Helper()
+	lab := start(t, o)
+	installKine(t, lab)
+	return lab
+}
+
+func installKine(t *testing.T, lab *nodes.Lab) {
+	t.Helper()
+	kine, err := build.Kine(t.Context(), build.Options{Progress: os.Stderr})
+	if err == nil {
+		err = lab.Install(t.Context(), kine, "/usr/local/bin/kine", 0o755)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }

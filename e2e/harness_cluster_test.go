@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hactl/hactl/docs"
+	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
 	"github.com/hactl/hactl/internal/release"
@@ -156,4 +158,29 @@ func (f *fleetLab) cutPower(t *testing.T, names ...string) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// installCrictl adds the one binary that node prepare would miss on the lab's nodes.
+func installCrictl(b testing.TB, lab *nodes.Lab) {
+	bare, err := build.EnsureBare(b.Context(), build.Options{})
+	if err != nil {
+		b.Fatal(err)
+	}
+	dir := b.TempDir()
+	const unpack = `tar -C "$0" -xf "$(find "$1" -name 'crictl-*.tar.gz' | sort | tail -1)"`
+	if out, err := exec.Command("sh", "-c", unpack, dir, bare.Mirror.Files).CombinedOutput(); err != nil {
+		b.Fatalf("%v: %s", err, out)
+	}
+	if err := lab.Install(b.Context(), dir+"/crictl", "/usr/local/bin/crictl", 0o755); err != nil {
+		b.Fatal(err)
+	}
+}
+
+const commandRecord = "/run/ssh-commands"
+
+// recordCommands gives a user a login script that prints text, and records what arrives over SSH.
+func recordCommands(t *testing.T, n *nodes.Node, home string) {
+	t.Helper()
+	const script = `echo Welcome; echo Authorized use only >&2; echo "$BASH_EXECUTION_STRING" >>` + commandRecord
+	must(t, n, "sh", "-ec", `echo "$0" >"$1/.bashrc"; install -m 666 /dev/null "$2"`, script, home, commandRecord)
 }

@@ -3,9 +3,13 @@
 package e2e
 
 import (
+	"bufio"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -99,4 +103,106 @@ func sample(t *testing.T, all []killStep) []killStep {
 		list = append(list, all[from+random.IntN(to-from)])
 	}
 	return list
+}
+
+// point is a moment of a run: an event, or some time after it.
+type point struct {
+	phase, kind string
+	later       time.Duration
+}
+
+func (p point) String() string {
+	return fmt.Sprintf("%s-%s+%s", strings.ReplaceAll(p.phase, "/", "."), p.kind, p.later)
+}
+
+// running is a run of hactl that can be interrupted.
+type running struct {
+	t     *testing.T
+	shell *os.File // a socket to signalScript
+}
+
+// stopWhen suspends hactl as soon as a command succeeds on the node. It reports false if the run
+// ends before that.
+func (r *running) stopWhen(command string) bool {
+	_, err := fmt.Fprintln(r.shell, "STOP", command)
+	if err == nil {
+		_, err = r.shell.Read(make([]byte, 1))
+	}
+	return err == nil
+}
+
+// signalScript starts hactl and sends it the signal that it reads, once the command after it
+// succeeds. It confirms STOP, and then reads another signal. Background
+// processes of a shell ignore interrupts, and those of a test under nohup SIGHUP; env
+// restores the defaults.
+const signalScript = `env --default-signal=INT,HUP hactl "$@" </dev/null & pid=$!
+exec >/dev/null 2>&1
+while read -r signal condition; do
+	until eval "$condition"; do kill -0 $pid || break 2; done
+	kill -$signal $pid
+	[ $signal = STOP ] || break
+	echo >&0
+done
+wait $pid`
+
+// signal sends a signal to hactl through the shell that started it.
+func (r *running) signal(s syscall.Signal) {
+	if _, err := fmt.Fprintln(r.shell, int(s)); err != nil {
+		r.t.Error(err)
+	}
+}
+
+// interruptAt runs hactl with -o json and calls end at point p.
+func interruptAt(t *testing.T, n *nodes.Node, p point, end func(*running), args ...string) outcome {
+	t.Helper()
+	// With a socket as its input, bash would read .bashrc.
+	c, err := n.Command(t.Context(), append([]string{"bash", "--norc", "-c", signalScript, "bash"}, args...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stdin, signals := os.NewFile(uintptr(pair[0]), "stdin"), os.NewFile(uintptr(pair[1]), "signals")
+	defer signals.Close()
+	c.Stdin = stdin
+	var stderr, said strings.Builder
+	c.Stderr = &stderr
+	stdout, err := c.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	stdin.Close()
+	reached := false
+	lines := bufio.NewScanner(stdout)
+	lines.Buffer(nil, 1<<20)
+	for lines.Scan() {
+		said.WriteString(lines.Text() + "\n")
+		if e := parseEvent(t, lines.Text()); !reached && e.Phase == p.phase && e.Kind == p.kind {
+			reached = true
+			// The pipe buffers the output meanwhile.
+			<-time.After(p.later)
+			end(&running{t, signals})
+		}
+		if isLast(lines.Text()) {
+			signals.Close() // the shell stops waiting for a signal
+		}
+	}
+	signals.Close() // the shell stops waiting for a signal
+	_ = c.Wait()
+	if !reached {
+		t.Errorf("point %s was not reached\n%s", p, &said)
+	}
+	return outcome{stdout: said.String(), stderr: stderr.String(), code: c.ProcessState.ExitCode(), took: time.Since(began)}
+}
+
+// isLast reports whether a line is the last one of a run.
+func isLast(line string) bool {
+	var l struct{ Type string }
+	return json.Unmarshal([]byte(line), &l) == nil && (l.Type == "result" || l.Type == "error")
 }

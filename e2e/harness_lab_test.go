@@ -206,3 +206,49 @@ func fatalIf(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
+
+// mustHactl runs hactl, which must succeed.
+func mustHactl(t *testing.T, n *nodes.Node, args ...string) outcome {
+	t.Helper()
+	o := hactl(t, n, args...)
+	if o.code != 0 {
+		t.Fatalf("%s: hactl %s: exit code %d after %.1f s\n%s%s", n.Name(), strings.Join(args, " "), o.code, o.took.Seconds(), o.stdout, o.stderr)
+	}
+	return o
+}
+
+// ok runs hactl, which must succeed, and returns its standard output, trimmed.
+func ok(t *testing.T, cp *nodes.Node, args ...string) string {
+	t.Helper()
+	o := hactl(t, cp, args...)
+	if o.code != 0 {
+		t.Fatalf("hactl %s: exit code %d\n%s%s", strings.Join(args, " "), o.code, o.stdout, o.stderr)
+	}
+	return strings.TrimSpace(o.stdout)
+}
+
+// runKubeadm runs kubeadm on a node.
+func runKubeadm(t *testing.T, lab *nodes.Lab, n *nodes.Node, args ...string) string {
+	t.Helper()
+	if checks := lab.IgnoredChecks(); checks != "" {
+		args = append(args, "--ignore-preflight-errors="+checks)
+	}
+	began := time.Now()
+	out := must(t, n, append([]string{"kubeadm"}, args...)...)
+	t.Logf("kubeadm %s of %s took %.1f s", args[0], n.Name(), time.Since(began).Seconds())
+	return out
+}
+
+// soak reports whether the tests may take hours.
+func soak() bool { return os.Getenv("HACTL_SOAK") == "1" }
+
+// wipe empties a node's disk and installs hactl.
+func wipe(t *testing.T, lab *nodes.Lab, n *nodes.Node) {
+	t.Helper()
+	if err := n.Wipe(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := lab.InstallHactlOn(t.Context(), n, binary); err != nil {
+		t.Fatal(err)
+	}
+}

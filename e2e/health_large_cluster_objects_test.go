@@ -3,25 +3,17 @@
 package e2e
 
 import (
-	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"net"
 	"strconv"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
-	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/hactl/hactl/e2e/nodes"
 )
 
 const (
@@ -64,32 +56,6 @@ func fill(t *testing.T, client *clientv3.Client) {
 		put("pods/default/"+p.Name, "Pod", p)
 	}
 	t.Logf("%d nodes and %d pods were created in %.0f s", manyNodes, manyPods, time.Since(began).Seconds())
-}
-
-func etcdClient(t testing.TB, lab *nodes.Lab, cp *nodes.Node) *clientv3.Client {
-	t.Helper()
-	read := func(name string) []byte {
-		data, err := cp.ReadFile(t.Context(), "/etc/kubernetes/pki/etcd/"+name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return data
-	}
-	pair, err := tls.X509KeyPair(read("healthcheck-client.crt"), read("healthcheck-client.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(read("ca.crt"))
-	client, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{"https://" + cp.Address().String() + ":2379"}, TLS: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}},
-		Logger:      zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return lab.Dial(ctx, "tcp", address) })},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return client
 }
 
 // storedMeta is the metadata that an API server gives an object.

@@ -30,25 +30,6 @@ var (
 	fiveNodes   = slices.Concat(threePlanes, twoWorkers)
 )
 
-// damageTools are shell functions for the scripts.
-const damageTools = `export KUBECONFIG=/etc/kubernetes/admin.conf; cd /root
-pki=/etc/kubernetes/pki
-# A program that runs cannot be written to, so each damaged file is a new one.
-shorten() { head -c "$2" "$1" >"$1.new"; chmod --reference "$1" "$1.new"; mv "$1.new" "$1"; }
-stop_pod() { crictl ps -q --name "^$1\$" | xargs -r crictl stop --timeout 0; }
-stop_etcd() { systemctl stop kubelet; stop_pod etcd; }
-stop_plane() { stop_etcd; stop_pod kube-apiserver; }
-# expired CA SUBJECT KEY prints a certificate that has expired 20 days ago.
-expired() {
-	dir=$(mktemp -d); touch $dir/index
-	printf '%s\n' '[ca]' default_ca=c '[c]' database=$dir/index new_certs_dir=$dir rand_serial=yes default_md=sha256 policy=p \
-		'[p]' organizationName=optional commonName=supplied >$dir/cnf
-	openssl req -new -key "$3" -subj "$2" -out $dir/csr
-	openssl ca -batch -notext -config $dir/cnf -cert $1.crt -keyfile $1.key -in $dir/csr \
-		-startdate "$(date -u -d '-385 days' +%y%m%d%H%M%SZ)" -enddate "$(date -u -d '-20 days' +%y%m%d%H%M%SZ)"
-}
-`
-
 const (
 	kubeletPEM = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 	// spoilEtcd overwrites both headers of a member's database.

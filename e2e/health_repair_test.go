@@ -16,41 +16,10 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
 const shopPassword = "correct-horse"
-
-// repairLab is a cluster with an application, and a record of the writes that its API has acknowledged.
-type repairLab struct {
-	*fleetLab
-	acknowledged []string
-	writes       int
-}
-
-// startRepairLab creates the cluster of a file, with the Deployment shop/web and its Secret.
-func startRepairLab(t *testing.T, f *fleetLab) *repairLab {
-	f.change(t, "apply")
-	cp := f.Node("cp-1")
-	must(t, cp, "sh", "-ec", damageTools+`kubectl create namespace shop
-		kubectl -n shop create secret generic database --from-literal password=`+shopPassword+`
-		kubectl -n shop create deployment web --replicas 2 --image `+build.EchoImage+`
-		kubectl -n shop expose deployment web --port 8080`)
-	for _, n := range f.Nodes() {
-		if n.Role() != nodes.Worker || n == f.laptop {
-			continue
-		}
-		pem := must(t, cp, "sh", "-ec", damageTools+`openssl ecparam -name prime256v1 -genkey -noout -out key
-			expired $pki/ca /O=system:nodes/CN=system:node:`+n.Name()+` key; cat key`)
-		if err := n.WriteFile(t.Context(), "/root/expired.pem", []byte(pem+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	l := &repairLab{fleetLab: f}
-	l.serves(t)
-	return l
-}
 
 func (l *repairLab) serves(t *testing.T) {
 	t.Helper()
@@ -59,12 +28,6 @@ func (l *repairLab) serves(t *testing.T) {
 			kubectl -n shop exec deployment/web -- /echo get http://web.shop.svc.cluster.local:8080`)
 		return o.code == 0, o.stderr
 	})
-}
-
-// try runs hactl cluster, and returns all of its output as stdout.
-func (l *repairLab) try(t *testing.T, args string) outcome {
-	t.Helper()
-	return run(t, l.laptop, "sh", "-c", l.commandLine(t, args)+" 2>&1")
 }
 
 // keepWriting creates objects until stop is called.

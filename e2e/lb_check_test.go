@@ -3,14 +3,10 @@
 package e2e
 
 import (
-	"bufio"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
-
-	"github.com/hactl/hactl/e2e/internal/budget"
 )
 
 // checkResult has the needed fields of `hactl lb check -o json`.
@@ -51,53 +47,6 @@ func (b *balancers) check(t *testing.T, c check) checkResult {
 		t.Errorf("check of %s: %q with exit code %d, want %q and %d\n%s", c.address, r.Answer, o.code, c.want, c.code, o.stdout)
 	}
 	return r
-}
-
-// gap is how long clients were cut off, and the result of the check.
-type gap struct {
-	Seconds float64
-	answer  string
-	code    int
-	open    bool // clients were still cut off at the end
-}
-
-// check fails the test if the address did not come back, and a benchmark if it came back late.
-func (g gap) check(t *testing.T) {
-	t.Helper()
-	if g.Seconds > limitFailover && (g.open || budget.Strict()) {
-		t.Errorf("clients were cut off for %.1f s (still at the end: %t), the limit is %.1f s", g.Seconds, g.open, limitFailover)
-	}
-}
-
-// measure runs a check with --failover, and calls fail when it has begun.
-func (b *balancers) measure(t *testing.T, fail func()) gap {
-	t.Helper()
-	c, err := b.cp.Command(t.Context(), "hactl", "lb", "check", b.endpoint, "--failover=20s", "-o", "json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := c.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	var all strings.Builder
-	var failed sync.WaitGroup
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		all.WriteString(lines.Text() + "\n")
-		if strings.Contains(lines.Text(), "measuring for") {
-			failed.Go(fail)
-		}
-	}
-	failed.Wait()
-	if err := c.Wait(); err != nil && c.ProcessState == nil {
-		t.Fatal(err)
-	}
-	var r checkResult
-	result(t, all.String(), &r)
-	return gap{r.Failover.Seconds, r.Answer, c.ProcessState.ExitCode(), r.Failover.Open}
 }
 
 // answers provokes the answers of a check for a running cluster. Function install has

@@ -15,9 +15,6 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// limitFailover is how long clients may be cut off when a load balancer fails.
-const limitFailover = 5.0
-
 // TestLoadBalancers sets up two hosts with HAProxy, Keepalived and a virtual address
 // before the cluster exists, creates the cluster, and lets the hosts fail one after
 // the other. The subtests run in order.
@@ -44,15 +41,6 @@ func TestLoadBalancers(t *testing.T) {
 	t.Run("Failover", b.failover)
 	t.Run("Leaves", b.leaves)
 	t.Run("Nginx", b.nginx)
-}
-
-type balancers struct {
-	lab           *nodes.Lab
-	cp            *nodes.Node
-	hosts         []*nodes.Node
-	vip, endpoint string
-	result        initResult
-	doc           *page
 }
 
 // servers returns the flags that name all control planes.
@@ -334,17 +322,6 @@ func (b *balancers) failover(t *testing.T) {
 		})
 		eventually(t, 15*time.Second, "lb-1 to hold the address", func() (bool, string) { return b.holder(t) == b.hosts[0], "" })
 	}
-}
-
-// holder returns the host that has the address, or nil.
-func (b *balancers) holder(t *testing.T) *nodes.Node {
-	t.Helper()
-	for _, n := range b.hosts {
-		if n.Running() && strings.Contains(must(t, n, "ip", "-o", "address"), " "+b.vip+"/") {
-			return n
-		}
-	}
-	return nil
 }
 
 // leaves resets a control plane: it must be removed from the lists.

@@ -155,35 +155,6 @@ func (h *highAvailability) sandbox(t *testing.T) {
 	}
 }
 
-// checkSandbox checks that a unit runs in hactl's sandbox. It returns a command prefix
-// that enters the unit's view of the files.
-func checkSandbox(t *testing.T, n *nodes.Node, unit string) []string {
-	t.Helper()
-	var pid, status string
-	// Until it executes the program, the process is systemd's, named "(hactl)".
-	eventually(t, 10*time.Second, "the process of "+unit, func() (bool, string) {
-		pid = strings.TrimSpace(must(t, n, "systemctl", "show", "--property=MainPID", "--value", unit))
-		status = run(t, n, "cat", "/proc/"+pid+"/status").stdout
-		return pid != "0" && status != "" && !strings.HasPrefix(status, "Name:\t("), status
-	})
-	// CAP_DAC_OVERRIDE and CAP_NET_BIND_SERVICE; seccomp with a filter.
-	for _, line := range []string{"NoNewPrivs:\t1\n", "CapBnd:\t0000000000000402\n", "CapEff:\t0000000000000402\n", "Seccomp:\t2\n"} {
-		if !strings.Contains(status, line) {
-			t.Errorf("%s: the status of %s has no line %q:\n%s", n.Name(), unit, line, status)
-		}
-	}
-	enter := []string{"nsenter", "--target", pid, "--mount"}
-	for _, dir := range []string{"/usr", "/etc", "/root"} {
-		if o := run(t, n, slices.Concat(enter, []string{"touch", dir + "/written"})...); o.code == 0 {
-			t.Errorf("%s: %s can write to %s", n.Name(), unit, dir)
-		}
-	}
-	if o := run(t, n, slices.Concat(enter, []string{"ls", "/tmp"})...); o.code != 0 || strings.TrimSpace(o.stdout) != "" {
-		t.Errorf("%s: %s sees the temporary files of others: %s", n.Name(), unit, o.stdout)
-	}
-	return enter
-}
-
 // takeover powers the control plane with the address off and on again.
 func (h *highAvailability) takeover(t *testing.T) {
 	rounds := repetitions()

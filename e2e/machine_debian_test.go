@@ -18,22 +18,6 @@ ip link set nat0 up; ip link set nat1 up
 ip route replace default via 10.0.2.2 dev nat0
 printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$(hostname)" >/etc/hosts`
 
-func onEach(t *testing.T, list []*nodes.Node, script string, packages ...string) {
-	t.Helper()
-	each(t, list, func(n *nodes.Node) (err error) {
-		if len(packages) > 0 {
-			err = n.InstallPackages(t.Context(), packages...)
-		}
-		if err == nil {
-			_, err = n.Run(t.Context(), "sh", "-ec", script)
-		}
-		return err
-	})
-	if t.Failed() {
-		t.FailNow()
-	}
-}
-
 // TestOrdinaryMachines has cluster apply refuse what it cannot mend, before there is a cluster. Then it
 // mends firewalld and Debian's own containerd.
 func TestOrdinaryMachines(t *testing.T) {

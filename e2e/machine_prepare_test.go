@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -98,25 +97,6 @@ func staysBare(t *testing.T, n *nodes.Node) {
 			t.Fatalf("%s changed the machine:\n%s", c.args, diff)
 		}
 	}
-}
-
-// startEcho starts a pod with a Service on each of the nodes, both named after it.
-func startEcho(t *testing.T, cp *nodes.Node, on ...string) {
-	t.Helper()
-	for _, node := range on {
-		kubectl(t, cp, "run", "on-"+node, "--image", build.EchoImage, "--port", "8080",
-			"--overrides", fmt.Sprintf(`{"spec": {"nodeName": %q}}`, node))
-		kubectl(t, cp, "expose", "pod", "on-"+node)
-	}
-}
-
-// podsReach waits until one pod of startEcho reaches another by the name of its Service.
-func podsReach(t *testing.T, cp *nodes.Node, from, to string) {
-	t.Helper()
-	eventually(t, 10*time.Minute, "a pod on "+from+" to reach one on "+to, func() (bool, string) {
-		o := run(t, cp, "env", admin, "sh", "-c", `timeout 30 kubectl exec "$0" -- /echo get "$1" || sleep 2`, "on-"+from, "http://on-"+to+":8080")
-		return strings.TrimSpace(o.stdout) == "on-"+to, o.stdout + o.stderr
-	})
 }
 
 // flannelIsConfined uses the token of flannel's pod on the worker.

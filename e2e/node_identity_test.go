@@ -67,11 +67,6 @@ func (i *identityTest) refused(t *testing.T, n *nodes.Node, more ...string) {
 	t.Logf("refused after %.1f s:\n%s", o.took.Seconds(), o.stderr)
 }
 
-func reset(t *testing.T, n *nodes.Node, more ...string) {
-	t.Helper()
-	mustHactl(t, n, append([]string{"reset", "--force"}, more...)...)
-}
-
 // taken: the name of a node is refused to another machine, and not to its own.
 func (i *identityTest) taken(t *testing.T) {
 	t.Logf("the join took %.1f s", mustJoin(t, i.first, i.r).took.Seconds())

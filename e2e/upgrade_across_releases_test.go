@@ -63,24 +63,3 @@ func moveKubelet(t *testing.T, n *nodes.Node) {
 		sed -i s,/usr/bin/kubelet,/usr/local/bin/kubelet, /usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf
 		systemctl daemon-reload`)
 }
-
-// runsRelease checks a node after an upgrade to v1.34 or later.
-func runsRelease(t *testing.T, n *nodes.Node, want build.Versions) {
-	t.Helper()
-	node := must(t, n, "kubectl", "--kubeconfig=/etc/kubernetes/kubelet.conf", "get", "node", n.Name(), "-o",
-		"jsonpath={.status.nodeInfo.kubeletVersion} {.metadata.annotations}")
-	flags := must(t, n, "cat", "/var/lib/kubelet/kubeadm-flags.env")
-	if !strings.HasPrefix(node, want.Kubernetes) || strings.Contains(node+flags, "containerd.sock") {
-		t.Errorf("the kubelet of %s: %s\n%s", n.Name(), node, flags)
-	}
-	if n.Role() != nodes.ControlPlane {
-		return
-	}
-	etcd, _, _ := strings.Cut(want.Etcd, "-")
-	if got := must(t, n, "curl", "-sS", "http://127.0.0.1:2381/metrics"); !strings.Contains(got, `server_version="`+etcd+`"`) {
-		t.Errorf("%s does not run etcd %s", n.Name(), etcd)
-	}
-	if got := must(t, n, "curl", "-sSk", "https://127.0.0.1:6443/version"); !strings.Contains(got, want.Kubernetes) {
-		t.Errorf("the API server of %s: %s", n.Name(), got)
-	}
-}

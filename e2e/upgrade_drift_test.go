@@ -32,15 +32,6 @@ func TestDriftKubeadm(t *testing.T) {
 	}
 }
 
-func mustNotDiffer(t *testing.T, n *nodes.Node) {
-	t.Helper()
-	if o := hactl(t, n, "diff"); o.code != 0 {
-		t.Errorf("%s: hactl diff: exit code %d\n%s%s", n.Name(), o.code, o.stdout, o.stderr)
-	} else {
-		t.Logf("%s: hactl diff took %.1f s", n.Name(), o.took.Seconds())
-	}
-}
-
 // drifted is a change by hand: what it changes, a text that the difference must have, and
 // the command that makes it.
 type drifted struct{ name, has, command string }

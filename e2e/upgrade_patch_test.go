@@ -32,19 +32,6 @@ func TestUpgrade(t *testing.T) {
 	t.Run("WithKubeadm", u.withKubeadm)
 }
 
-// upgradeFrom are the versions before and after an upgrade.
-type upgradeFrom struct{ from, to string }
-
-// upgradeVersions returns those of a lab whose nodes run a release.
-func upgradeVersions(t *testing.T, from build.Release) upgradeFrom {
-	t.Helper()
-	a, err := build.Ensure(t.Context(), build.Options{From: from})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return upgradeFrom{a.Versions.Kubernetes, a.Next.Kubernetes}
-}
-
 type upgraded struct {
 	lab *nodes.Lab
 	upgradeFrom
@@ -151,12 +138,6 @@ func (u *upgraded) asKubeadm(t *testing.T) {
 	if o.code != 0 || strings.TrimSpace(o.stdout) != "" {
 		t.Errorf("kubeadm finds something to upgrade: exit code %d\n%s%s", o.code, o.stdout, o.stderr)
 	}
-}
-
-// manifests returns the hashes of a node's static pods.
-func manifests(t *testing.T, n *nodes.Node) string {
-	t.Helper()
-	return must(t, n, "sh", "-c", "cd /etc/kubernetes/manifests && ls -A && sha256sum *.yaml")
 }
 
 // refused checks what must be found before anything is changed.
