@@ -68,7 +68,7 @@ func (m *Machine) PlaneTasks(t *NodeTasks, c *config.Init, environ []string, own
 	t.Ready = ready.Task{Host: m.Host, API: own, Runtime: m.Runtime, Cluster: cl, Timeouts: c.Timeouts, Dir: config.ManifestsDir, Healthy: m.Healthy}
 	t.Node = node.Task{API: own, Cluster: cl, Node: &c.Node, Limit: c.Timeouts.Kubelet}
 	return member.Task{
-		Files: m.Host, Cluster: cl, Local: c.Local, NodeName: c.Node.Name, Timeouts: c.Timeouts, Environ: environ,
+		Files: m.Host, Cluster: cl, Local: c.Local, NodeName: c.Node.Name, Timeouts: c.Timeouts,
 		Dir: config.ManifestsDir, Accounts: accounts,
 	}
 }

@@ -8,15 +8,6 @@ import (
 	"github.com/hactl/hactl/internal/release"
 )
 
-// The defaults of Kubernetes v1.37. Those of a cluster depend on its version: see
-// Cluster.Images.
-const (
-	Version    = "v1.37.1"
-	EtcdTag    = "3.7.0-0"
-	CoreDNSTag = "v1.14.6"
-	PauseTag   = "3.10.2"
-)
-
 // Facts are what Resolve needs to know about this machine.
 type Facts struct {
 	Hostname  string

@@ -18,10 +18,6 @@ import (
 	"github.com/hactl/hactl/internal/release"
 )
 
-// MinVersion is the oldest version that kubeadm v1.37 installs. hactl also installs
-// earlier ones: see Installable.
-const MinVersion = "v1.36.0"
-
 // Shapes that kubeadm v1.37 requires (util/version.go; cluster-bootstrap
 // token/api; distribution/reference v0.6 for image names).
 var (

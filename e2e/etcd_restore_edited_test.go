@@ -5,8 +5,8 @@ package e2e
 import (
 	"testing"
 
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/e2e/nodes"
+	"github.com/hactl/hactl/internal/release"
 )
 
 // editedCluster lets kubeadm make a control plane with manual changes and without
@@ -58,7 +58,7 @@ func TestRestoreEdited(t *testing.T) {
 	sh := func(t *testing.T, script string) {
 		t.Helper()
 		o := run(t, cp, "env", admin, "M=/etc/kubernetes/manifests", "PKI=/etc/kubernetes/pki",
-			"FLAGS=--kubernetes-version="+config.Version, "sh", "-exc", "exec 2>&1\n"+script)
+			"FLAGS=--kubernetes-version="+release.Default().Version, "sh", "-exc", "exec 2>&1\n"+script)
 		if t.Log(o.stdout); o.code != 0 {
 			t.Fatalf("exit code %d", o.code)
 		}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hactl/hactl/docs"
+	"github.com/hactl/hactl/config/kubeadm/kubeadmtest"
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
@@ -35,7 +35,7 @@ func startFleet(t *testing.T, o nodes.Options, example string) *fleetLab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	built := strings.ReplaceAll(docs.WithoutEncryption(string(file)), release.Default().NewestPatch(), release.Default().Version)
+	built := strings.ReplaceAll(kubeadmtest.WithoutEncryption(string(file)), release.Default().NewestPatch(), release.Default().Version)
 	f := &fleetLab{Lab: start(t, o), file: built}
 	for _, n := range f.Nodes() {
 		must(t, n, "rm", "/usr/local/bin/hactl")

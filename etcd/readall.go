@@ -16,9 +16,6 @@ import (
 )
 
 const (
-	// page is how many keys one answer has. An object may have more than a megabyte, and
-	// both sides hold an answer twice.
-	page = 20
 	// startPause is the time between two tries while etcd starts.
 	startPause = 50 * time.Millisecond
 	// noKey is before all keys at the start of a range, and after all at its end.
@@ -26,32 +23,6 @@ const (
 	// readers is the number of concurrent requests, so that etcd works while hactl does.
 	readers = 3
 )
-
-// ReadAll waits until an etcd listens on a Unix socket, and calls visit for each of its
-// keys, in order. It returns the revision of the database.
-//
-// Deprecated: it takes quadratic time, because etcd counts all remaining keys for each page.
-// Use ReadRanges.
-func ReadAll(ctx context.Context, socket string, visit func(key string, value []byte)) (revision int64, err error) {
-	c, revision, err := dialStarting(ctx, socket)
-	if err != nil {
-		return 0, err
-	}
-	defer c.Close()
-	for from := noKey; ; {
-		r, err := c.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithLimit(page), clientv3.WithRev(revision))
-		if err != nil {
-			return 0, cmp.Or(context.Cause(ctx), fmt.Errorf("read all keys of etcd: %w", err))
-		}
-		for _, kv := range r.Kvs {
-			visit(string(kv.Key), kv.Value)
-			from = string(kv.Key) + noKey
-		}
-		if !r.More {
-			return revision, nil
-		}
-	}
-}
 
 // ReadRanges waits until an etcd listens on a Unix socket, and calls visit for each of its
 // keys, one at a time. The sorted splits divide the keys into ranges, each of which is read

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 )
 
 func TestUnspecifiedAddress(t *testing.T) {
@@ -18,7 +19,9 @@ func TestUnspecifiedAddress(t *testing.T) {
 			if c.Local.Address = netip.MustParseAddr(given); c.Local.Address.Is6() {
 				c.Cluster.Networking = config.Networking{ServiceSubnets: []netip.Prefix{netip.MustParsePrefix("fd01::/112")}}
 			}
-			err := app.NewMachine(ports, true).CompleteInit(t.Context(), c, func(string) (string, error) { return config.Version, nil })
+			err := app.NewMachine(ports, true).CompleteInit(t.Context(), c, func(string) (string, error) {
+				return release.Default().Version, nil
+			})
 			if err != nil || c.Local.Address.String() != want {
 				t.Errorf("%s becomes %s, %v; want %s", given, c.Local.Address, err, want)
 			}

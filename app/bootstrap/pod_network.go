@@ -77,9 +77,9 @@ func (s *Initial) addPodNetwork(ctx context.Context, m *app.Machine, in InitInpu
 	s.PodNetwork.Policies.IsDefault = m.Decide(defaults.Policies, situation) == defaults.Apply
 	s.Preflight.Flannel = wanted
 	if wanted {
-		s.Preflight.Images = append(s.Preflight.Images, podnetwork.ImageAt(&in.Config.Cluster, in.FlannelVersion))
+		s.Preflight.Images = append(s.Preflight.Images, podnetwork.Image(&in.Config.Cluster, in.FlannelVersion))
 		if c := &in.Config.Cluster; in.FlannelVersion == "" {
-			s.Preflight.AllowFallback(podnetwork.Image(c), preflight.Fallback{Image: podnetwork.FallbackImage(c)})
+			s.Preflight.AllowFallback(podnetwork.Image(c, ""), preflight.Fallback{Image: podnetwork.FallbackImage(c)})
 		}
 		if s.PodNetwork.ExpectsController(ctx) {
 			s.Preflight.Images = append(s.Preflight.Images, podnetwork.ImageOf(podparts.Policies, &in.Config.Cluster, in.Policies.Version))

@@ -90,11 +90,6 @@ func OverSSH(o SSHOptions, binaries []string, notify func(Event)) (fleet.Options
 // Quote returns the command line that a shell splits into exactly these words.
 func Quote(words ...string) string { return shell.Quote(words...) }
 
-// ForOperator returns a warning of some hosts unchanged.
-//
-// Deprecated: Show the warning under the names of its hosts.
-func ForOperator(warning string, hosts []string) string { return warning }
-
 // connect opens the sessions with the hosts that Limit leaves.
 func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
 	hosts, err := in.limited()

@@ -14,7 +14,6 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -224,7 +223,7 @@ func TestHarmIsNoticedWithoutEachInvariant(t *testing.T) {
 			for n := uint64(0); harm == "" && n < *seeds; n++ {
 				seed := (first + n) % *seeds
 				play(t, seed, func(c *scenario, command string) {
-					c.in.Options = plan.Without(c.in.Options, i)
+					c.in.Unchecked = i
 					if harm = c.run(command).harm[i]; harm != "" {
 						t.Logf("seed %d: %s", seed, harm)
 					}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/docs"
+	"github.com/hactl/hactl/config/kubeadm/kubeadmtest"
 	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
@@ -37,7 +37,7 @@ func TestNewClusterIsEncryptedWithoutAFurtherStep(t *testing.T) {
 		made, err := cluster.New(in)
 		noError(t, err)
 		changes := map[atrest.Mode]int{}
-		for _, file := range []string{made.Config, docs.WithoutEncryption(made.Config)} {
+		for _, file := range []string{made.Config, kubeadmtest.WithoutEncryption(made.Config)} {
 			simulate(t, "single", func(s *site) {
 				s.file = file
 				s.apply().exits(0)

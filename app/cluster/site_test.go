@@ -22,7 +22,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/cmd"
-	"github.com/hactl/hactl/docs"
+	"github.com/hactl/hactl/config/kubeadm/kubeadmtest"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
@@ -50,7 +50,7 @@ func newSite(t testing.TB, example string) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &site{TB: t, World: clustertest.NewWorld(), file: asTested(docs.WithoutEncryption(string(file))), dir: t.TempDir()}
+	return &site{TB: t, World: clustertest.NewWorld(), file: asTested(kubeadmtest.WithoutEncryption(string(file))), dir: t.TempDir()}
 }
 
 // simulate runs a test in simulated time, and then checks every command line that a host got.

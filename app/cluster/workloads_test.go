@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/drain/draintest"
@@ -204,7 +203,7 @@ func TestHarmToApplicationsIsNoticedWithoutTheInvariant(t *testing.T) {
 	var harm string
 	for seed := uint64(0); !strings.HasSuffix(harm, "was down") && seed < *seeds; seed++ {
 		withTenancy(t, seed, func(c *tenancy) {
-			c.in.Options = plan.Without(c.in.Options, verify.Available)
+			c.in.Unchecked = verify.Available
 			harm, _ = c.harm()
 		})
 	}

@@ -15,16 +15,11 @@ import (
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
-// SnapshotVerify rehearses a restore of an archive in a temporary directory.
-func SnapshotVerify(ctx context.Context, a *app.App, file string, passphrase func() (config.Secret, error), identities []config.Secret, notify func(phases.Event)) (*SnapshotVerifyResult, error) {
-	return SnapshotRehearse(ctx, a, SnapshotRehearseInput{File: file, Passphrase: passphrase, Identities: identities}, notify)
-}
-
 // RestoreCheck returns why a recovery would refuse a snapshot; see recover.Check.
 type RestoreCheck func(context.Context, *app.App, *snapshot.Content) error
 
-// SnapshotRehearseInput is what SnapshotRehearse needs from its caller.
-type SnapshotRehearseInput struct {
+// SnapshotVerifyInput is what SnapshotVerify needs from its caller.
+type SnapshotVerifyInput struct {
 	File       string
 	Passphrase func() (config.Secret, error)
 	Identities []config.Secret
@@ -32,8 +27,8 @@ type SnapshotRehearseInput struct {
 	Check RestoreCheck
 }
 
-// SnapshotRehearse is SnapshotVerify with the checks of a recovery.
-func SnapshotRehearse(ctx context.Context, a *app.App, in SnapshotRehearseInput, notify func(phases.Event)) (*SnapshotVerifyResult, error) {
+// SnapshotVerify rehearses a restore of an archive in a temporary directory, with the checks of a recovery.
+func SnapshotVerify(ctx context.Context, a *app.App, in SnapshotVerifyInput, notify func(phases.Event)) (*SnapshotVerifyResult, error) {
 	t := &snapshot.Rehearsal{File: in.File, Key: sealed.Key{Passphrase: in.Passphrase, Identities: in.Identities}}
 	return verifySnapshot(ctx, a, t, in.Check, notify)
 }

@@ -23,7 +23,7 @@ func TestEtcdProgram(t *testing.T) {
 		return []byte(`LISTEN 0 4096 127.0.0.5:2379 0.0.0.0:* users:(("etcd",pid=7,fd=3))` + "\n"), nil
 	})
 	verify := func() error {
-		_, err := SnapshotVerify(t.Context(), &app.App{Ports: p}, "/missing", nil, nil, apptest.Silent)
+		_, err := SnapshotVerify(t.Context(), &app.App{Ports: p}, SnapshotVerifyInput{File: "/missing"}, apptest.Silent)
 		return err
 	}
 	if x := app.Explain(verify()); x.Code != phases.CodeUsage || x.What != "this machine has no etcd to restore the snapshot with" {

@@ -150,7 +150,7 @@ func TestLBAddress(t *testing.T) {
 			if err != nil {
 				t.Fatal(app.Explain(err))
 			}
-			c.want.Process, c.want.Port, c.want.Check, c.want.Address = "haproxy", 6443, lbfiles.CheckReadyz, netip.MustParsePrefix("10.0.0.100/24")
+			c.want.Process, c.want.Port, c.want.Address = "haproxy", 6443, netip.MustParsePrefix("10.0.0.100/24")
 			same := cmp.Comparer(func(a, b netip.Addr) bool { return a == b })
 			if diff := cmp.Diff(c.want, b.Keep, same, cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })); diff != "" {
 				t.Errorf("%s: -want +got\n%s", c.reason, diff)

@@ -18,7 +18,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/roster"
 )
 
-// DrainInput is what DrainNode and ForecastDrain need from their caller.
+// DrainInput is what Drain and ForecastDrain need from their caller.
 type DrainInput struct {
 	// Names are the nodes; none means this one. Only a control plane can drain another, and only
 	// ForecastDrain takes more than one.
@@ -31,17 +31,8 @@ type DrainInput struct {
 	Remember bool
 }
 
-// Drain is DrainNode for a node that comes back. The name "" means this node.
-func Drain(ctx context.Context, a *app.App, name string, limit time.Duration, notify func(phases.Event)) (*MaintenanceResult, error) {
-	in := DrainInput{Limit: limit}
-	if name != "" {
-		in.Names = []string{name}
-	}
-	return DrainNode(ctx, a, in, notify)
-}
-
-// DrainNode cordons a node and evicts its pods.
-func DrainNode(ctx context.Context, a *app.App, in DrainInput, notify func(phases.Event)) (*MaintenanceResult, error) {
+// Drain cordons a node and evicts its pods.
+func Drain(ctx context.Context, a *app.App, in DrainInput, notify func(phases.Event)) (*MaintenanceResult, error) {
 	if len(in.Names) > 1 {
 		return nil, phases.CodeUsage.Fault("only --dry-run takes more than one node", nil, "drain them one after the other")
 	}
@@ -119,7 +110,7 @@ func (r *DrainForecast) Text(w io.Writer) error {
 	return p.Err
 }
 
-// ForecastDrain says what DrainNode would do to the workloads of each node, and changes nothing.
+// ForecastDrain says what Drain would do to the workloads of each node, and changes nothing.
 func ForecastDrain(ctx context.Context, a *app.App, in DrainInput) (*DrainForecast, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
@@ -130,7 +121,7 @@ func ForecastDrain(ctx context.Context, a *app.App, in DrainInput) (*DrainForeca
 	if len(in.Names) == 0 {
 		in.Names = []string{t.Name}
 	}
-	forecast, err := drain.ForecastWith(ctx, t.API, in.Names, in.Leaving, in.Consent)
+	forecast, err := drain.Forecast(ctx, t.API, in.Names, in.Leaving, in.Consent)
 	if err != nil {
 		return nil, err
 	}
@@ -147,12 +138,6 @@ func ForecastDrain(ctx context.Context, a *app.App, in DrainInput) (*DrainForeca
 		r.Refusals = append(r.Refusals, finding)
 	}
 	return r, nil
-}
-
-// AwaitWorkloads waits until the workloads in a result of ForecastDrain, in JSON, are as available as
-// they were then.
-func AwaitWorkloads(ctx context.Context, a *app.App, forecast []byte, limit time.Duration, notify func(phases.Event)) (*MaintenanceResult, error) {
-	return Await(ctx, a, AwaitInput{Forecast: forecast, Limit: limit}, notify)
 }
 
 // AwaitInput is what Await needs from its caller.
@@ -185,7 +170,7 @@ func Await(ctx context.Context, a *app.App, in AwaitInput, notify func(phases.Ev
 				return drain.AwaitRemembered(ctx, t.API, in.Limit, in.Consent)
 			}
 			t.Name = phases.Foreign(before.Nodes[0].Node)
-			return drain.AwaitWith(ctx, t.API, in.Limit, before, in.Consent)
+			return drain.Await(ctx, t.API, in.Limit, before, in.Consent)
 		},
 	}}
 	return s.run(ctx, list, t, "available", notify)

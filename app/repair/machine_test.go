@@ -257,7 +257,7 @@ func (m *machine) app() *app.App {
 
 func (m *machine) diagnose() []nodeinfo.Damage {
 	m.T.Helper()
-	list, _ := repair.DiagnoseForCluster(m.T.Context(), m.app(), nodeinfo.ScopeHost)
+	list := repair.DiagnoseHost(m.T.Context(), m.app())
 	if m.scope == nodeinfo.ScopeHost {
 		return list
 	}
@@ -275,7 +275,7 @@ func (m *machine) input() repair.Input {
 // lets it repair itself.
 func (m *machine) repair() *repair.Result {
 	m.T.Helper()
-	found, _ := repair.DiagnoseForCluster(m.T.Context(), m.app(), nodeinfo.ScopeHost)
+	found := repair.DiagnoseHost(m.T.Context(), m.app())
 	for _, d := range found {
 		if d.Has(nodeinfo.Copy) {
 			m.File(nodeinfo.IncomingDir+d.Thing, string(m.pristine[d.Thing]), 0o600)

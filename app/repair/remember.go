@@ -112,7 +112,7 @@ func CheckAndRemember(ctx context.Context, a *app.App, notify func(phases.Event)
 	return Remember(ctx, a)
 }
 
-// Examine adds the result of DiagnoseForCluster to a machine's facts, and what is no damage, but may
+// Examine adds the result of diagnoseForCluster to a machine's facts, and what is no damage, but may
 // explain trouble: the lines that have changed since its components were last seen working, and what
 // preflight would refuse in a new node.
 func Examine(ctx context.Context, a *app.App, scope nodeinfo.Scope, facts *nodeinfo.Facts) {

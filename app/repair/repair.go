@@ -287,14 +287,8 @@ func Diagnose(ctx context.Context, a *app.App) []nodeinfo.Damage {
 	return s.task.WithTried(ctx, certain(s.task.Diagnose(ctx)))
 }
 
-// DiagnoseForCluster is Diagnose with the damage that only hactl cluster can confirm or mend. It
+// diagnoseForCluster is Diagnose with the damage that only hactl cluster can confirm or mend. It
 // also returns the intact files that other hosts may have lost.
-func DiagnoseForCluster(ctx context.Context, a *app.App, scope nodeinfo.Scope) (list []nodeinfo.Damage, shared []string) {
-	m := app.NewMachine(a.Ports, false)
-	defer m.Close()
-	return newSession(ctx, a, m, Input{Scope: scope}).diagnoseForCluster(ctx)
-}
-
 func (s *session) diagnoseForCluster(ctx context.Context) (list []nodeinfo.Damage, shared []string) {
 	// Only hactl cluster relies on that path. Users may run their own hactl from anywhere.
 	elsewhere := nodefiles.Program(ctx, s.m.Host, path.Base(nodeinfo.InstallPath), kubeletunit.ProgramDirs()[2:]) != ""

@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/port/host"
@@ -327,7 +328,7 @@ func TestApplyOlderEtcd(t *testing.T) {
 		if _, _, err := w.Init(t.Context(), apptest.Input(), nil); err != nil {
 			t.Fatal(err)
 		}
-		w.File(file, strings.Replace(string(w.MustRead(file)), ":"+config.EtcdTag, ":3.6.1-0", 1), 0o600)
+		w.File(file, strings.Replace(string(w.MustRead(file)), ":"+string(release.Default().Etcd), ":3.6.1-0", 1), 0o600)
 		dns := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns"}}
 		if err := w.API.Get(t.Context(), dns); err != nil {
 			t.Fatal(err)

@@ -86,10 +86,7 @@ func Follow(ctx context.Context, a *app.App, notify func(phases.Event)) error {
 	return err
 }
 
-// MustFollow reports whether Follow has a rollout to apply. A cluster that does not answer
-// has none.
-func MustFollow(ctx context.Context, a *app.App) bool { return rolloutDue(ctx, a, silent()) }
-
+// rolloutDue reports whether Follow has a rollout to apply. A cluster that does not answer has none.
 func rolloutDue(ctx context.Context, a *app.App, out output) bool {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()

@@ -54,7 +54,7 @@ func TestFollowSigned(t *testing.T) {
 			t.Errorf("the node has lost its identity: %v", n.Annotations)
 		}
 		p.annotate("unknown")
-		if MustFollow(t.Context(), p.app) {
+		if rolloutDue(t.Context(), p.app, silent()) {
 			t.Error("an annotation starts the timer's refresh")
 		}
 	})
@@ -101,7 +101,7 @@ func TestApplySignsAgain(t *testing.T) {
 		p.missed("1")
 		p.editConfigMap("hactl-rollout", "signature", p.configMap("hactl-rollout").Data["signature"], "")
 		p.missed("1")
-		if !MustFollow(t.Context(), p.app) {
+		if !rolloutDue(t.Context(), p.app, silent()) {
 			t.Error("the rollout is not signed")
 		}
 	})
@@ -111,7 +111,7 @@ func TestApplySignsAgain(t *testing.T) {
 func TestFollowBusy(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		p.missed("1")
-		if !MustFollow(t.Context(), &app.App{Ports: apptest.Busy(p.app.Ports)}) {
+		if !rolloutDue(t.Context(), &app.App{Ports: apptest.Busy(p.app.Ports)}, silent()) {
 			t.Error("the rollout is not due")
 		}
 	})

@@ -165,10 +165,10 @@ func newSnapshotVerify(h *cli.Program) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			in := etcd.SnapshotRehearseInput{
+			in := etcd.SnapshotVerifyInput{
 				File: cli.Location(args[0]), Passphrase: passphrase, Identities: identities, Check: recover.Check,
 			}
-			return etcd.SnapshotRehearse(c.Context(), h.With(*storage), in, r.Event)
+			return etcd.SnapshotVerify(c.Context(), h.With(*storage), in, r.Event)
 		}),
 	}
 	open.Register(c.Flags())

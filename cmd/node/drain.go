@@ -43,7 +43,7 @@ func newNodeDrain(h *cli.Program) *cobra.Command {
 			if dryRun {
 				return node.ForecastDrain(c.Context(), h.App, in)
 			}
-			return node.DrainNode(c.Context(), h.App, in, r.Event)
+			return node.Drain(c.Context(), h.App, in, r.Event)
 		}),
 	}
 	cli.Describe(c.Flags(), cli.Vars{

@@ -138,18 +138,6 @@ func (b *builder) releaseFiles(ctx context.Context, a *Artifacts, bare string, b
 //go:embed scripts/machine.sh
 var machineScript string
 
-// VirtualMachine returns the kernel and the raw disk of a bare machine for QEMU, with swap and
-// without any setting of the lab. It takes its address from lab.address on the kernel's command
-// line, and admits root with the SSH key beside the disk, "key".
-func VirtualMachine(ctx context.Context, o Options) (kernel, disk string, err error) {
-	return VirtualMachineWith(ctx, o)
-}
-
-// VirtualMachineWith is VirtualMachine with these packages of Debian installed.
-func VirtualMachineWith(ctx context.Context, o Options, packages ...string) (kernel, disk string, err error) {
-	return Guest{Packages: packages}.Build(ctx, o)
-}
-
 // Guest is what a virtual machine has beyond a bare one.
 type Guest struct {
 	// Packages are Debian's.
@@ -165,7 +153,9 @@ type Guest struct {
 // CarriedDir is a directory of a virtual machine.
 const CarriedDir = "/var/cache/carried"
 
-// Build is VirtualMachine for this guest.
+// Build returns the kernel and the raw disk of a bare machine for QEMU, with swap and
+// without any setting of the lab. It takes its address from lab.address on the kernel's command
+// line, and admits root with the SSH key beside the disk, "key".
 func (g Guest) Build(ctx context.Context, o Options) (kernel, disk string, err error) {
 	bare, err := EnsureBare(ctx, o)
 	if err != nil {

@@ -63,11 +63,6 @@ type Report struct {
 	Behind []string
 }
 
-// Start begins the Full load.
-func Start(ctx context.Context, kubeconfig []byte, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (*Load, error) {
-	return Full().Start(ctx, kubeconfig, address, dial)
-}
-
 // Start begins the load as the administrator of a kubeconfig. The address is that of
 // the load balancer. Each client opens its connections with dial.
 func (p Profile) Start(ctx context.Context, kubeconfig []byte, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (*Load, error) {

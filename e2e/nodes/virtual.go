@@ -33,13 +33,8 @@ var (
 
 // BootVirtualMachine starts the lab's one virtual machine, and waits for its SSH server. It is
 // emulated, and ends with the lab. Its disk outlasts reboots, but not the lab.
-func (l *Lab) BootVirtualMachine(ctx context.Context) (VirtualMachine, error) {
-	return l.BootVirtualMachineWith(ctx)
-}
-
-// BootVirtualMachineWith is BootVirtualMachine for a machine on which these packages of the
-// lab's Debian are installed already, such as containerd.
-func (l *Lab) BootVirtualMachineWith(ctx context.Context, packages ...string) (VirtualMachine, error) {
+// These packages of the lab's Debian are installed on it already, such as containerd.
+func (l *Lab) BootVirtualMachine(ctx context.Context, packages ...string) (VirtualMachine, error) {
 	return l.BootGuest(ctx, build.Guest{Packages: packages})
 }
 

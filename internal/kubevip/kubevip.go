@@ -66,11 +66,6 @@ func Find(pod *corev1.Pod) *Instance {
 	return nil
 }
 
-// Serves reports whether one of these IP addresses or DNS names is known to be the instance's.
-func (i *Instance) Serves(hosts ...string) bool {
-	return slices.ContainsFunc(hosts, func(host string) bool { return slices.Contains(i.Addresses, canonical(host)) })
-}
-
 func addressesIn(list string) (addresses []string) {
 	for address := range strings.SplitSeq(list, ",") {
 		if address = canonical(strings.TrimSpace(address)); address != "" {

@@ -60,13 +60,6 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestServes(t *testing.T) {
-	i := Instance{Addresses: []string{"fd00::9", "api.example.org"}}
-	if !i.Serves("10.0.0.1", "FD00:0::9") || !i.Serves("API.example.org.") || i.Serves("fd00::1", "") {
-		t.Error("addresses must compare by their meaning")
-	}
-}
-
 func TestState(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	ago := func(seconds time.Duration) metav1.Time { return metav1.NewTime(now.Add(-seconds * time.Second)) }

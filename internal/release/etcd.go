@@ -50,12 +50,6 @@ func (e Etcd) since(first string) bool { return !Older(string(e), first) }
 // HasLivez reports whether it serves /livez and /readyz.
 func (e Etcd) HasLivez() bool { return e.since("3.5.11") }
 
-// HasSocketPaths reports whether it listens on a Unix socket whose URL has a path.
-func (e Etcd) HasSocketPaths() bool { return e.since("3.5.13") }
-
-// ReportsQuota reports whether a member's status is sure to have its quota.
-func (e Etcd) ReportsQuota() bool { return e.since("3.6.0") }
-
 // HasGates reports whether it has --feature-gates.
 func (e Etcd) HasGates() bool { return e.since("3.6.0") }
 

@@ -27,6 +27,11 @@ import (
 )
 
 const (
+	kubeletClientFile = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+	kubeletOwnFile    = "/var/lib/kubelet/pki/kubelet.crt"
+)
+
+const (
 	pki     = config.KubernetesDir + "/pki"
 	day     = 24 * time.Hour
 	apiCert = pki + "/apiserver.crt"
@@ -74,21 +79,21 @@ func TestRun(t *testing.T) {
 		"Due":    {reason: "past 70 %", ages: map[string]int{apiCert: 71}, renewed: []string{"apiserver"}, events: []string{"renew in the turn of cp-1"}},
 		"Alone":  {reason: "without an API there is no turn", ages: map[string]int{apiCert: 101}, noAPI: true, renewed: []string{"apiserver"}, events: []string{"renew"}},
 		"Fails":  {reason: "the error is that of the renewal", ages: map[string]int{apiCert: 71}, fails: errors.New("no space left"), events: []string{"renew in the turn of cp-1"}, says: "no space left"},
-		"Client": {reason: "the kubelet renews it by itself, until 90 %", ages: map[string]int{nodecerts.KubeletClientFile: 90}},
+		"Client": {reason: "the kubelet renews it by itself, until 90 %", ages: map[string]int{kubeletClientFile: 90}},
 		"Foreign": {
 			reason: "another machine has its CA's key", ages: map[string]int{apiCert: 71}, skips: true,
 			events: []string{"renew in the turn of cp-1"}, says: "this node cannot renew " + apiCert,
 		},
 		"LateClient": {
-			reason: "the kubelet should have renewed it", ages: map[string]int{nodecerts.KubeletClientFile: 96}, worker: true,
-			says: "the kubelet has not renewed " + nodecerts.KubeletClientFile,
+			reason: "the kubelet should have renewed it", ages: map[string]int{kubeletClientFile: 96}, worker: true,
+			says: "the kubelet has not renewed " + kubeletClientFile,
 		},
 		"ControlPlaneServing": {
-			reason: "the kubelet's own certificate alone starts a renewal", ages: map[string]int{nodecerts.KubeletOwnFile: 71},
+			reason: "the kubelet's own certificate alone starts a renewal", ages: map[string]int{kubeletOwnFile: 71},
 			renewed: []string{"apiserver"}, events: []string{"renew in the turn of cp-1"},
 		},
 		"WorkerServing": {
-			reason: "the kubelet makes a new one when it starts", ages: map[string]int{nodecerts.KubeletOwnFile: 71}, worker: true,
+			reason: "the kubelet makes a new one when it starts", ages: map[string]int{kubeletOwnFile: 71}, worker: true,
 			renewed: []string{nodecerts.KubeletServing}, events: []string{"kubelet restarts"},
 		},
 	}
@@ -158,7 +163,7 @@ func TestLocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, api := node(t, map[string]int{apiCert: 71}), kubetest.NewMemory()
 		api.HandleRaw("/readyz", func() ([]byte, error) { return nil, nil })
-		end, err := membership.Turn{API: api, Name: "cp-1", Limit: time.Minute}.Take(t.Context())
+		_, end, err := membership.Turn{API: api, Name: "cp-1", Limit: time.Minute}.Hold(t.Context())
 		check(t, err)
 		defer end()
 		r := &autorenew.Run{Host: h, Node: "cp-1", CertDir: pki, API: api, Now: time.Now, Renew: func(context.Context) ([]string, error) {

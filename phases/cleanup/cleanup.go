@@ -31,8 +31,6 @@ type Task struct {
 	// Record is the journal's file in KubeletDir. It goes last, so that a
 	// reset that was interrupted still knows what this node made.
 	Record string
-	// Notes are further files in which hactl notes something about this node.
-	Notes []string
 	// DataDir is the data directory of etcd that the journal says this node
 	// made, "" if it says none.
 	DataDir string

@@ -42,7 +42,6 @@ func TestCleanup(t *testing.T) {
 		"Reconfigured": {
 			reason: "a change of the configuration was interrupted, whose file can hold secrets",
 			node:   func(n *node) { n.worker().files("/var/lib/hactl/begun.yaml", "- secret") },
-			task:   func(t *Task) { t.Notes = []string{"/var/lib/hactl/begun.yaml"} },
 			lib:    []string{"hactl", "kubelet"},
 		},
 		"ControlPlane": {

@@ -15,7 +15,7 @@ import (
 func (b *Balancer) completeKeepalived() error {
 	k := &b.Keep
 	*k = lbfiles.Keepalived{
-		Process: string(HAProxy), Port: b.Port, Check: b.check,
+		Process: string(HAProxy), Port: b.Port,
 		Interface: b.in.Interface, RouterID: b.in.RouterID, Priority: b.in.Priority, State: lbfiles.State(b.in.State),
 	}
 	here, err := b.Interfaces()

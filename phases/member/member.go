@@ -34,7 +34,6 @@ type Task struct {
 	Local    config.Endpoint
 	NodeName string
 	Timeouts config.Timeouts
-	Environ  []string
 	Dir      string // of the manifests
 	Patches  *patch.Set
 	// Accounts give etcd a user of its own; nil means root.

@@ -41,11 +41,8 @@ var (
 	startScript = guardScript + offloadScript + mainScript
 )
 
-// Image returns the image of flannel. A cluster with its own repository has it there.
-func Image(c *config.Cluster) string { return ImageAt(c, "") }
-
 // FallbackImage returns the image for nodes that cannot get Image.
-func FallbackImage(c *config.Cluster) string { return ImageAt(c, release.Flannel.Fallback()) }
+func FallbackImage(c *config.Cluster) string { return Image(c, release.Flannel.Fallback()) }
 
 // version returns the one that the user has named, else the one that the cluster has, else the fallback if
 // this node has only that. "" means the default.
@@ -55,7 +52,7 @@ func (t *Task) version(ctx context.Context) string {
 	}
 	c := &t.Config.Cluster
 	if d, err := (&Update{API: t.API}).read(ctx); err == nil && len(d.Spec.Template.Spec.Containers) > 0 {
-		if tag := VersionOf(*imageOf(d)); *imageOf(d) == ImageAt(c, tag) {
+		if tag := VersionOf(*imageOf(d)); *imageOf(d) == Image(c, tag) {
 			return tag
 		}
 	}
@@ -63,16 +60,16 @@ func (t *Task) version(ctx context.Context) string {
 		found, _ := t.Runtime.ImageExists(ctx, image) // without an answer, the default stands
 		return found
 	}
-	if t.Runtime != nil && !has(Image(c)) && has(FallbackImage(c)) {
+	if t.Runtime != nil && !has(Image(c, "")) && has(FallbackImage(c)) {
 		return release.Flannel.Fallback()
 	}
 	return ""
 }
 
-// ImageAt is Image for a version; "" means the default.
-func ImageAt(c *config.Cluster, version string) string { return ImageOf(podparts.Flannel, c, version) }
+// Image returns the image of a version of flannel; "" means the default. A cluster with its own repository has it there.
+func Image(c *config.Cluster, version string) string { return ImageOf(podparts.Flannel, c, version) }
 
-// ImageOf is ImageAt for any part.
+// ImageOf is Image for any part.
 func ImageOf(p podparts.Part, c *config.Cluster, version string) string {
 	if c.ImageRepository == config.DefaultImageRepository {
 		return p.Image("", version)
@@ -108,7 +105,7 @@ func objects(c *config.Cluster, version string, guard vxlanguard.Settings) ([]ku
 		return nil, fmt.Errorf("render the manifests of flannel: %w", err)
 	}
 	container := &daemonSet.Spec.Template.Spec.Containers[0]
-	container.Image = ImageAt(c, version)
+	container.Image = Image(c, version)
 	if c.Networking.PodSubnets[0].Addr().Is4() {
 		// By itself, flanneld takes any address of the default route's interface, even a virtual one.
 		container.Args = append(container.Args, "--iface=$(NODE_IP)")

@@ -85,7 +85,7 @@ func (i *inspection) commonChecks() []phases.Check {
 		{Name: "Service-kubelet", Run: i.kubeletService},
 	}
 	list = append(list, i.environmentChecks()...)
-	for _, tool := range append([]string{"losetup", "mount", "cp"}, i.Tools...) {
+	for _, tool := range []string{"losetup", "mount", "cp"} {
 		list = append(list, phases.Check{Name: "FileExisting-" + tool, Run: func(ctx context.Context) error { return i.inPath(ctx, tool) }})
 	}
 	return list

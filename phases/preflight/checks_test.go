@@ -73,7 +73,6 @@ func machineScenarios() []scenario {
 		{"a kernel without swap", func(n *node) { n.remove("/proc/swaps") }, nil, nil},
 		{"a program missing", func(n *node) { n.remove("/usr/bin/losetup") }, []string{"FileExisting-losetup"}, nil},
 		{"a program that cannot be run", func(n *node) { n.remove("/usr/bin/cp"); n.file("/usr/bin/cp", "") }, []string{"FileExisting-cp"}, nil},
-		{"a program that the caller needs missing", func(n *node) { n.Tools = []string{"keepalived"} }, []string{"FileExisting-keepalived"}, nil},
 		{"no forwarding", func(n *node) { n.file("/proc/sys/net/ipv4/ip_forward", "0\n") }, []string{"FileContent--proc-sys-net-ipv4-ip_forward"}, nil},
 		{
 			"IPv6 Pods on a kernel without IPv6",
@@ -155,7 +154,6 @@ func portScenarios() []scenario {
 		{"a foreign process on a port, resumed", func(n *node) { n.resumed(); n.listens(":10257", "nc") }, []string{"Port-10257"}, nil},
 		{"an address that the machine lacks is not a port's fault", func(n *node) { n.ports["10.0.0.11:2380"] = syscall.EADDRNOTAVAIL }, nil, nil},
 		{"a port that may not be used", func(n *node) { n.BindPort = 443; n.ports[":443"] = &syscallError{syscall.EACCES} }, []string{"Port-443"}, nil},
-		{"a port on the address that the arguments say", func(n *node) { n.Bind = map[int]string{10259: "127.0.0.1"}; n.ports[":10259"] = syscall.EADDRINUSE }, nil, nil},
 		{"etcd's ports where etcd is elsewhere", func(n *node) { n.ExternalEtcd = true; n.ports["10.0.0.11:2380"] = syscall.EADDRINUSE }, nil, nil},
 	}
 }

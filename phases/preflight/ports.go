@@ -61,7 +61,7 @@ func (i *inspection) portChecks(list ...port) []phases.Check {
 	var checks []phases.Check
 	for _, p := range list {
 		if p.on == nil {
-			p.on = []string{i.Bind[p.number]}
+			p.on = []string{""} // all addresses
 		}
 		checks = append(checks, phases.Check{Name: fmt.Sprintf("Port-%d", p.number), Run: func(ctx context.Context) error { return i.free(ctx, p) }})
 	}

@@ -48,9 +48,6 @@ type Task struct {
 	// that it exists already, and Patched that patches may change the kubelet's configuration.
 	Cluster          *config.Cluster
 	Joining, Patched bool
-	// Bind holds the addresses that extra arguments make components listen
-	// on, by port. A port that is absent is tested on all addresses.
-	Bind map[int]string
 
 	Manifests   string // the directory of the static Pods
 	EtcdDataDir string
@@ -72,9 +69,6 @@ type Task struct {
 	// has failSwapOn or failCgroupV1 set to false: what would stop the
 	// kubelet is then only a warning.
 	SwapAllowed, CgroupV1Allowed bool
-	// Tools are programs that must be in PATH beside those that the kubelet
-	// needs.
-	Tools []string
 
 	// Ignore names the checks whose failures are warnings, or is "all".
 	Ignore []string

@@ -167,10 +167,6 @@ func (t *Task) source() etcdmember.Source {
 	return etcdmember.Pod()
 }
 
-// KeptUnit is where the unit file of etcd is while a recovery is not finished. systemd ignores
-// this name.
-func KeptUnit(unit string) string { return etcdmember.UnitAt(unit).BeforeRecovery }
-
 // service runs etcd.
 func (t *Task) service() string {
 	if t.Unit != "" {

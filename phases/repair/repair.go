@@ -45,11 +45,6 @@ type Task struct {
 	UnequippedKernels func(context.Context) []string
 	// Refusal returns a *phases.Fault if the machine has lost its address.
 	Refusal func(context.Context) error
-	// Unfinished returns an interrupted command of the caller's that has left the machine as it is, and how
-	// to finish it; "" for none. It may be nil: a repair reads the marks of hactl's own commands itself.
-	Unfinished func(context.Context) (command, fix string)
-	// Finish returns that fix as an action, if it has a command. It may be nil.
-	Finish func(context.Context) []nodeinfo.Action
 	// VerifyDatabase reads all of a bbolt file that no program uses. VerifyLog does so for etcd's log.
 	VerifyDatabase func(ctx context.Context, file string) error
 	VerifyLog      func(dir string) error

@@ -20,14 +20,7 @@ import (
 
 // pending returns the operations that have not ended on this machine.
 func (t *Task) pending(ctx context.Context) state.List {
-	list := state.Unfinished(ctx, host.AsFiles(t.Host), t.CertDir)
-	if t.Unfinished == nil {
-		return list
-	}
-	if command, _ := t.Unfinished(ctx); command != "" {
-		list = append(list, state.Pending{Rule: state.Rule{Title: command, Touches: []string{state.WholeNode}}})
-	}
-	return list
+	return state.Unfinished(ctx, host.AsFiles(t.Host), t.CertDir)
 }
 
 // unlessUnfinished puts an unfinished operation in the place of what it has left half done. All other damage stays.
@@ -47,7 +40,7 @@ func (t *Task) unlessUnfinished(ctx context.Context, list findings, pending stat
 		}
 		p := pending[i]
 		if commands[p.Op] == nil {
-			commands[p.Op] = t.interrupted(ctx, p)
+			commands[p.Op] = t.interrupted(p)
 			rest.add(commands[p.Op])
 		}
 		command := commands[p.Op].breaking(f.Breaks...)
@@ -57,20 +50,13 @@ func (t *Task) unlessUnfinished(ctx context.Context, list findings, pending stat
 }
 
 // interrupted returns the finding of an operation that only its own command can end.
-func (t *Task) interrupted(ctx context.Context, p state.Pending) *finding {
+func (t *Task) interrupted(p state.Pending) *finding {
 	f := t.found(nodeinfo.KindCommand, p.Title, nodeinfo.Interrupted)
 	if p.Op == state.Creation && t.Journal.Use != "" {
 		f.Thing = "hactl " + t.Journal.Use
 	}
-	if p.Op != "" {
-		f.Fix, f.Actions = nodeinfo.Split(p.Action())
-		return f
-	}
-	_, fix := t.Unfinished(ctx)
-	if t.Finish != nil {
-		f.Actions = t.Finish(ctx)
-	}
-	return f.orElse(fix)
+	f.Fix, f.Actions = nodeinfo.Split(p.Action())
+	return f
 }
 
 // explains reports whether an operation may itself have caused what looks like damage.

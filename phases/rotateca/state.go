@@ -71,8 +71,6 @@ func (t *Task) readState(ctx context.Context) error {
 type Local struct {
 	// Command continues it. It is "" unless the host is in the middle of one.
 	Command string
-	// Torn says that a run was interrupted while it replaced keys and certificates.
-	Torn bool
 }
 
 // ReadLocal reads the state in a certificates directory. It needs no cluster.
@@ -81,7 +79,7 @@ func ReadLocal(ctx context.Context, h host.Host, certDir string) (Local, error) 
 	if err := t.readState(ctx); err != nil || !t.state.unfinished() {
 		return Local{}, err
 	}
-	return Local{Command: t.state.Stage.goal().command(), Torn: len(t.state.Redo) > 0}, nil
+	return Local{Command: t.state.Stage.goal().command()}, nil
 }
 
 func (t *Task) saveState(ctx context.Context) error {

@@ -24,8 +24,6 @@ type Task struct {
 	// Worker says that this node runs no control plane.
 	Worker  bool
 	Cluster *config.Cluster
-	// Patched says that the manifests get patches that the present ones may not have.
-	Patched bool
 	// Manifests returns those static pods, by component, that differ from what the
 	// configuration says.
 	Manifests func(ctx context.Context) (map[string][]byte, error)

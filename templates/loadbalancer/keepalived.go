@@ -28,7 +28,6 @@ type Keepalived struct {
 	// Process is the load balancer's program ("haproxy"), Port where it listens.
 	Process   string
 	Port      uint16
-	Check     Check // has no effect: any answer of an API server counts
 	Interface string
 	State     State
 	Priority  int          // 1 to 254, different on each host

@@ -128,8 +128,6 @@ type HAProxy struct {
 	IPv6 bool
 	// Version is that of the HAProxy that loads the file; nil means a current one.
 	Version *version.Version
-	// WithoutFallback refuses connections while no API server is ready; see HasFallback.
-	WithoutFallback bool
 }
 
 // before reports whether the file is for a version older than the given one.

@@ -33,14 +33,14 @@ func three(t *testing.T) []Server {
 func six(t *testing.T) []Server { return servers(t, "[fd00::11]:6443", "cp-2=[fd00::12]:6443") }
 
 var guide = Keepalived{
-	Process: "haproxy", Port: 6443, Check: CheckReadyz, Interface: "eth1", State: Main, Priority: 200, RouterID: 51,
+	Process: "haproxy", Port: 6443, Interface: "eth1", State: Main, Priority: 200, RouterID: 51,
 	Address: netip.MustParsePrefix("10.10.10.100/24"),
 }
 
 func TestRender(t *testing.T) {
 	second := guide
 	second.State, second.Priority = Backup, 100
-	second.Check, second.Port = CheckTCP, 8443
+	second.Port = 8443
 	second.Source, second.Peers = netip.MustParseAddr("10.10.10.99"), []netip.Addr{netip.MustParseAddr("10.10.10.98")}
 	v6 := guide
 	v6.Address = netip.MustParsePrefix("fd00::64/64")

@@ -13,10 +13,7 @@ import (
 // HAProxy gives a server one check, and closes its connections either when that fails or never. So
 // the backend with the connections has a patient check, and a second backend lists the same servers
 // with a quick one, which only guides the choice.
-const (
-	readyBackend = "k8s-api-ready"
-	onlyReady    = "tcp-request content reject if { nbsrv(" + readyBackend + ") eq 0 }"
-)
+const readyBackend = "k8s-api-ready"
 
 // states returns the values that tell ready, busy and down apart.
 func (h HAProxy) states() form.Values {
@@ -25,7 +22,7 @@ func (h HAProxy) states() form.Values {
 		// HAProxy 2.6 accepts tcp-ut in default-server, but ignores it there.
 		"Servers": lines(h.Servers, "server %[1]s %[2]s check tcp-ut 3s"),
 		"Ready":   lines(h.Servers, "server ready:%[1]s %[2]s check"), "Choice": h.choice(),
-		"Alive": "status 200", "OnlyReady": "", "Probes": "",
+		"Alive": "status 200", "Probes": "",
 	}
 	// HAProxy compiles a regular expression to machine code, which the sandbox of the unit that checks
 	// this file forbids. So no line may have one.
@@ -34,9 +31,6 @@ func (h HAProxy) states() form.Values {
 		v["Alive"] = "! status 500"
 	case h.Check == CheckTCP:
 		v["Alive"] = "status 200,401,403"
-	}
-	if h.WithoutFallback {
-		v["OnlyReady"] = onlyReady
 	}
 	if !h.before(2, 3) { // earlier ones notice a dead host on an idle connection only by the check
 		v["Probes"] = "srvtcpka-idle 1s\nsrvtcpka-intvl 1s\nsrvtcpka-cnt 3"
@@ -59,12 +53,6 @@ func (h HAProxy) choice() string {
 		}
 	}
 	return byChance.String() + first.String()
-}
-
-// HasFallback reports whether a haproxy.cfg passes connections to busy API servers while none is ready.
-func HasFallback(file []byte) bool {
-	return bytes.Contains(file, []byte("\nbackend k8s-api-slow\n")) ||
-		bytes.Contains(file, []byte("\nbackend "+readyBackend+"\n")) && !bytes.Contains(file, []byte(onlyReady))
 }
 
 // Outdated reports whether a haproxy.cfg or keepalived.conf is as an earlier hactl wrote it, with a

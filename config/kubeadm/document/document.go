@@ -34,7 +34,6 @@ type Document struct {
 	Root  *yaml.Node // the mapping; its lines count from the start of the file
 	Whole *yaml.Node // root, with the comments around it
 	text  []byte     // as it is in the file, nil if that is unknown
-	line  int        // where text begins in the file, from 1
 	JSON  bool       // the text is JSON
 	GVK   GroupVersionKind
 }
@@ -69,7 +68,7 @@ func Parse(data []byte) ([]Document, []config.Problem) {
 		}
 		isJSON := json.Valid(c.text)
 		for i, root := range roots {
-			doc := Document{Root: root.Content[0], Whole: root, text: c.text, line: c.line, JSON: isJSON}
+			doc := Document{Root: root.Content[0], Whole: root, text: c.text, JSON: isJSON}
 			if i > 0 || len(roots) > 1 { // without a separator line
 				doc.text = nil
 			}

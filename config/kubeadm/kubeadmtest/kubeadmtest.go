@@ -5,6 +5,7 @@ package kubeadmtest
 import (
 	"net/netip"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/hactl/hactl/config"
@@ -30,4 +31,11 @@ func Init(t testing.TB, file, hostname string) *config.Init {
 		t.Fatal(&config.InvalidError{Problems: problems})
 	}
 	return c
+}
+
+// WithoutEncryption returns an example without secretsEncryption, and without a document that has only that field.
+// Tests of later changes begin with such a file.
+func WithoutEncryption(example string) string {
+	const field = "secretsEncryption: true\n"
+	return strings.NewReplacer("kind: HighAvailability\n"+field+"---\napiVersion: hactl.io/v1alpha1\n", "", field, "").Replace(example)
 }

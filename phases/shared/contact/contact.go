@@ -20,15 +20,9 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
-const (
-	// DialLimit was the timeout of a connection.
-	//
-	// Deprecated: use wait.Connect.
-	DialLimit = 2 * time.Second
-	// AnswerLimit is the timeout of the handshake and the answer. It suffices for a balancer that
-	// takes two seconds to detect a dead control plane and chooses another one.
-	AnswerLimit = wait.Prompt
-)
+// AnswerLimit is the timeout of the handshake and the answer. It suffices for a balancer that
+// takes two seconds to detect a dead control plane and chooses another one.
+const AnswerLimit = wait.Prompt
 
 // Dial makes a connection, as net.Dialer does.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)

@@ -174,7 +174,7 @@ func TestLeavingNodesAreCordonedFirst(t *testing.T) {
 		web := &draintest.App{Name: "web", Replicas: 3}
 		s := newSite(web, &draintest.App{Name: "db", LocalVolumes: []string{"w-1", "w-3"}})
 		s.leaving = []string{"w-1", "w-2"}
-		forecast, err := drain.Forecast(t.Context(), s.drain.API, s.leaving, s.leaving)
+		forecast, err := drain.Forecast(t.Context(), s.drain.API, s.leaving, s.leaving, drain.Consent{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -292,7 +292,8 @@ func TestQuestionsDoNotGrowWithFullNodes(t *testing.T) {
 			}
 			s.Nodes = nodes
 			var lists []string
-			if _, err := drain.Forecast(t.Context(), counting{draintest.API{Cluster: s.Cluster}, &lists}, []string{"w-1"}, nil); err != nil {
+			api := counting{draintest.API{Cluster: s.Cluster}, &lists}
+			if _, err := drain.Forecast(t.Context(), api, []string{"w-1"}, nil, drain.Consent{}); err != nil {
 				t.Fatal(err)
 			}
 			counts = append(counts, len(lists))

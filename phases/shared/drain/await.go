@@ -20,12 +20,8 @@ import (
 // Await waits until the workloads of drained nodes have as many ready pods as before, or as they want
 // now. Of a node that leaves, only the pods count that another node would take. The limit starts again
 // with each pod that becomes ready.
-func Await(ctx context.Context, api kube.API, limit time.Duration, before nodeinfo.DrainForecast) error {
-	return AwaitWith(ctx, api, limit, before, Consent{})
-}
-
-// AwaitWith is Await with the operator's exceptions.
-func AwaitWith(ctx context.Context, api kube.API, limit time.Duration, before nodeinfo.DrainForecast, c Consent) error {
+// The consent has the operator's exceptions.
+func Await(ctx context.Context, api kube.API, limit time.Duration, before nodeinfo.DrainForecast, c Consent) error {
 	a, err := newAwaiter(ctx, api, limit, c)
 	if err != nil {
 		return err

@@ -31,12 +31,8 @@ const (
 
 // Forecast says what the drain of each node would do, and changes nothing. Each node is judged as if
 // it were the only one out of service, besides those that leave.
-func Forecast(ctx context.Context, api kube.API, nodes, leaving []string) (*nodeinfo.DrainForecast, error) {
-	return ForecastWith(ctx, api, nodes, leaving, Consent{})
-}
-
-// ForecastWith is Forecast with the operator's exceptions.
-func ForecastWith(ctx context.Context, api kube.API, nodes, leaving []string, c Consent) (*nodeinfo.DrainForecast, error) {
+// The consent has the operator's exceptions.
+func Forecast(ctx context.Context, api kube.API, nodes, leaving []string, c Consent) (*nodeinfo.DrainForecast, error) {
 	x, err := newExceptions(api, c)
 	if err != nil {
 		return nil, err

@@ -52,21 +52,14 @@ type Turn struct {
 	Again string // what to do after a fix: "then run the same command again"
 }
 
-// Take waits until no other node has the turn. It has no limit of its own: each
-// holder has one, and the queue may be long. The function that is returned
-// gives the turn to the next node.
-//
-// A turn is lost if the API cannot be reached for some time. Only Hold reports that.
-func (t Turn) Take(ctx context.Context) (end func(), err error) {
-	_, end, err = t.Hold(ctx)
-	return end, err
-}
-
 // ErrTurnLost is in the cause of a context of Hold if another node has taken the Lease.
 var ErrTurnLost = errors.New("this node could not renew the Lease in time")
 
-// Hold is Take with a context for the work, which ends when another node has the Lease. A silent
-// API does not end it: the holder may be restarting the very etcd member that the API needs.
+// Hold waits until no other node has the turn. It has no limit of its own: each holder has one, and
+// the queue may be long. The function that is returned gives the turn to the next node.
+//
+// The context for the work ends when another node has the Lease. A silent API does not end it: the
+// holder may be restarting the very etcd member that the API needs.
 func (t Turn) Hold(ctx context.Context) (held context.Context, end func(), err error) {
 	watching, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -26,7 +26,8 @@ func TestTurnForbidden(t *testing.T) {
 				}
 				return nil
 			})
-			end, err := membership.Turn{API: api, Name: "cp-1", What: "this node may change something", Limit: time.Minute}.Take(t.Context())
+			turn := membership.Turn{API: api, Name: "cp-1", What: "this node may change something", Limit: time.Minute}
+			_, end, err := turn.Hold(t.Context())
 			if (err == nil) != want || time.Since(began) > time.Minute {
 				t.Errorf("forbidden for %s: %v after %s", lasts, err, time.Since(began))
 			}

@@ -26,14 +26,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
-// The kubelet's certificates. It renews the client certificate itself, and the
-// serving certificate with serverTLSBootstrap. Otherwise, it creates kubelet.crt
-// once, signed by itself (kubernetes v1.37, cmd/kubelet/app/server.go).
-const (
-	KubeletClientFile = config.KubeletDir + "/pki/kubelet-client-current.pem"
-	KubeletOwnFile    = config.KubeletDir + "/pki/kubelet.crt"
-)
-
 // The names of the kubelet's certificates in lists.
 const (
 	KubeletClient  = "kubelet-client"

@@ -47,7 +47,7 @@ const (
 // Leave stops the API server of a node that leaves its cluster, after its clients have moved to
 // other servers. If they cannot be moved, it warns and stops the server anyway.
 func Leave(ctx context.Context, n staticpods.Node) error {
-	return n.LeaveAfter(ctx, func() {
+	return n.Leave(ctx, func() {
 		r := Restarter{Node: n}
 		if err := r.drain(ctx); err != nil && ctx.Err() == nil {
 			warnUndrained(ctx, phases.Foreign(err.Error()), "check that iptables and kill work")

@@ -10,11 +10,6 @@ import (
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// CheckShutdown returns the error that Shutdown would be refused with, and changes nothing.
-func (r *Restarter) CheckShutdown(ctx context.Context) error {
-	return r.mayStop(ctx, r.survey(ctx), r.hasMember(ctx))
-}
-
 // Shutdown ends the control plane as gracefully as Restart does, but stops the kubelet first, so
 // that nothing starts again. The kubelet may be stopped after an error, too.
 func (r *Restarter) Shutdown(ctx context.Context) error {

@@ -122,12 +122,8 @@ const leaveLimit = 3 * time.Second
 // itself from the endpoints of Service kubernetes (kubernetes v1.37,
 // pkg/controlplane/controller/kubernetesservice). One that is killed stays there for 15 s, and
 // pods that use the Service reach nothing in some of their attempts.
-func (n Node) Leave(ctx context.Context) error {
-	return n.LeaveAfter(ctx, func() {})
-}
-
-// LeaveAfter is Leave, but calls drain first if the API server runs.
-func (n Node) LeaveAfter(ctx context.Context, drain func()) error {
+// If the API server runs, Leave calls drain first.
+func (n Node) Leave(ctx context.Context, drain func()) error {
 	return n.stop(ctx, "kube-apiserver", leaveLimit, func() {
 		phases.Report(ctx, "stopping the API server of this node")
 		drain()

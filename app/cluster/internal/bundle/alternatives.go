@@ -23,7 +23,7 @@ import (
 func preferredImages(s *spec.Spec, from string) (map[string]string, error) {
 	var pairs [][2]string
 	if s.Versions[nodeinfo.Flannel] == "" {
-		pairs = append(pairs, [2]string{podnetwork.FallbackImage(&s.Cluster), podnetwork.Image(&s.Cluster)})
+		pairs = append(pairs, [2]string{podnetwork.FallbackImage(&s.Cluster), podnetwork.Image(&s.Cluster, "")})
 	}
 	for _, version := range way(from, s.Cluster.Version) {
 		r := release.Nearest(version)

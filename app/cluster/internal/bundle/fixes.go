@@ -83,7 +83,7 @@ func (b *Bundle) releases(s *spec.Spec) map[release.Software][]string {
 		return found
 	}
 	for _, version := range []string{release.Flannel.Fallback(), release.Flannel.Default()} {
-		if names, err := canonical([]string{podnetwork.ImageAt(&s.Cluster, version)}); err == nil && b.hasImage(names[0]) {
+		if names, err := canonical([]string{podnetwork.Image(&s.Cluster, version)}); err == nil && b.hasImage(names[0]) {
 			found[release.Flannel] = append(found[release.Flannel], version)
 		}
 	}

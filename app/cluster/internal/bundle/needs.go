@@ -73,7 +73,7 @@ func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
 		return needs{files: n.files}, nil
 	}
 	if s.PodNetwork != "" {
-		n.images = append(n.images, podnetwork.ImageAt(&s.Cluster, cmp.Or(s.Versions[nodeinfo.Flannel], release.Flannel.Fallback())))
+		n.images = append(n.images, podnetwork.Image(&s.Cluster, cmp.Or(s.Versions[nodeinfo.Flannel], release.Flannel.Fallback())))
 	}
 	if image, _ := controllerImage(s); image != "" {
 		n.images = append(n.images, image)

@@ -68,7 +68,7 @@ func (p *process) drain() error {
 	nodes, leaving := p.argv[3:firstFlag], p.values("--leaving")
 	return p.withApplications(func(ctx context.Context, api draintest.API, limit time.Duration) error {
 		if p.has("--dry-run") {
-			forecast, err := drain.ForecastWith(ctx, api, nodes, leaving, p.consent())
+			forecast, err := drain.Forecast(ctx, api, nodes, leaving, p.consent())
 			p.result = encode(forecast)
 			return err
 		}
@@ -94,7 +94,7 @@ func (p *process) awaitWorkloads() error {
 		if err := json.Unmarshal(p.stdin, &before); err != nil {
 			return err
 		}
-		return drain.AwaitWith(ctx, api, limit, before, p.consent())
+		return drain.Await(ctx, api, limit, before, p.consent())
 	})
 }
 

@@ -57,7 +57,8 @@ type Options struct {
 	// HoldTakeovers skips the releases and manifests that the plan would take from someone else.
 	HoldTakeovers bool
 
-	unchecked verify.Invariant
+	// Unchecked is an invariant that a test leaves out, to prove that it would notice its loss.
+	Unchecked verify.Invariant
 }
 
 func (o Options) consent() view.Consent {
@@ -116,7 +117,7 @@ func build(s *spec.Spec, state *view.State, o Options, i view.Intent, describe f
 		b.checkRoom()
 		var found []*verify.Violation
 		if !b.refused() {
-			found = verify.CheckExcept(o.unchecked, b.View, &b.Plan)
+			found = verify.Check(o.Unchecked, b.View, &b.Plan)
 		}
 		if aside := b.setAside(found); len(aside) > 0 {
 			skipped = append(skipped, aside...)
@@ -137,7 +138,7 @@ func build(s *spec.Spec, state *view.State, o Options, i view.Intent, describe f
 			b.skip(v.Host+" is left alone", v.Fault.Error(), fixes...)
 		}
 		b.noteAddressMoves()
-		summary.Add(&b.Plan, b.View, o.unchecked)
+		summary.Add(&b.Plan, b.View, o.Unchecked)
 		b.Questions, b.Regardless = b.questions(), b.regardless()
 		b.Rescues = i.Rescues()
 		b.Observers = names(b.joined(spec.ControlPlane))
@@ -163,7 +164,7 @@ func newBuilder(v *view.View, o Options) *builder {
 	return b
 }
 
-func (b *builder) checks(i verify.Invariant) bool { return b.options.unchecked != i }
+func (b *builder) checks(i verify.Invariant) bool { return b.options.Unchecked != i }
 
 func (b *builder) refused() bool { return b.err != nil || b.refusals.Err() != nil }
 
@@ -276,13 +277,6 @@ func names(hosts []spec.Host) (list []string) {
 		list = append(list, h.Name)
 	}
 	return list
-}
-
-// Without returns options that leave an invariant unchecked, with which tests prove that they would
-// notice its loss.
-func Without(o Options, i verify.Invariant) Options {
-	o.unchecked = i
-	return o
 }
 
 // inService returns the hosts that are part of the cluster, in the order of the roles.

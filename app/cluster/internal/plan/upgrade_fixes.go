@@ -81,13 +81,13 @@ func (u *upgrader) fixNodes() {
 func (u *upgrader) fixFlannel() {
 	c := u.State.Cluster
 	have, fixed := podnetwork.VersionOf(c.Flannel), release.Flannel.Default()
-	isOwn := u.Spec.PodNetwork != "" && u.Spec.Versions[nodeinfo.Flannel] == "" && c.Flannel == podnetwork.ImageAt(c.Config, have)
+	isOwn := u.Spec.PodNetwork != "" && u.Spec.Versions[nodeinfo.Flannel] == "" && c.Flannel == podnetwork.Image(c.Config, have)
 	wasInterrupted := c.FlannelUpdating && have == fixed
 	isDue := wasInterrupted || release.Flannel.Flaw(have) != ""
 	if !isOwn || !isDue || !u.isOffered(release.Flannel, fixed) {
 		return
 	}
-	pulls, reachesAll := u.pullEverywhere(podnetwork.ImageAt(c.Config, fixed))
+	pulls, reachesAll := u.pullEverywhere(podnetwork.Image(c.Config, fixed))
 	if !reachesAll {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/config/fuzztest"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/config/kubeadm"
-	"github.com/hactl/hactl/docs"
+	"github.com/hactl/hactl/config/kubeadm/kubeadmtest"
 	"github.com/hactl/hactl/internal/release"
 )
 
@@ -24,7 +24,7 @@ func read(t testing.TB, name string) string {
 }
 
 func example(t testing.TB, name string) string {
-	text := docs.WithoutEncryption(read(t, "../../../../docs/examples/"+name+".yaml"))
+	text := kubeadmtest.WithoutEncryption(read(t, "../../../../docs/examples/"+name+".yaml"))
 	return strings.ReplaceAll(text, release.Default().NewestPatch(), release.Default().Version)
 }
 

@@ -194,7 +194,7 @@ func (s *summarizer) needsOutage() bool {
 	trial.Consequences = nil
 	trial.DataLoss = nil
 	trial.Changes = nil
-	refused := len(verify.CheckExcept(s.unchecked, &strict, &trial)) > 0
+	refused := len(verify.Check(s.unchecked, &strict, &trial)) > 0
 	s.ClientsMayWait = s.ClientsMayWait || trial.ClientsMayWait
 	return refused
 }

@@ -74,10 +74,8 @@ func Violates(host, what string, why error, fixes ...string) *Violation {
 // Check takes a forecast through a finished plan. It returns all hosts that break an invariant by
 // themselves, or else the first step that does. It adds to the plan what the user has to accept or
 // know: downgrades, consequences, lost data and notes.
-func Check(v *view.View, p *step.Plan) []*Violation { return CheckExcept("", v, p) }
-
-// CheckExcept is Check without one invariant, with which tests prove that they would notice its loss.
-func CheckExcept(unchecked Invariant, v *view.View, p *step.Plan) (found []*Violation) {
+// Only tests leave an invariant unchecked, to prove that they would notice its loss.
+func Check(unchecked Invariant, v *view.View, p *step.Plan) (found []*Violation) {
 	c := &checker{View: v, plan: p, unchecked: unchecked}
 	f := newForecast(c)
 	seen := map[string]bool{}

@@ -17,7 +17,7 @@ import (
 func passed(t *testing.T, v *view.View, steps ...step.Step) *step.Plan {
 	t.Helper()
 	p := planOf(v, steps)
-	if found := verify.Check(v, p); len(found) > 0 {
+	if found := verify.Check("", v, p); len(found) > 0 {
 		t.Fatalf("refused: %q", describe(found))
 	}
 	return p

@@ -27,7 +27,7 @@ func judge(t *testing.T, cases map[string]judgement) {
 				c.situation(v)
 			}
 			var lines []string
-			for _, found := range verify.Check(v, planOf(v, c.steps)) {
+			for _, found := range verify.Check("", v, planOf(v, c.steps)) {
 				lines = append(append(lines, found.Host+": "+found.Fault.Error()), found.Fault.Fixes...)
 			}
 			if got := strings.Join(lines, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {

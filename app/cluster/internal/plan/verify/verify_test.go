@@ -173,13 +173,13 @@ func TestPlansThatNoBuilderMade(t *testing.T) {
 			if c.situation != nil {
 				c.situation(v)
 			}
-			if found := verify.Check(v, planOf(v, c.bad)); len(found) != 1 || found[0].Host != c.culprit {
+			if found := verify.Check("", v, planOf(v, c.bad)); len(found) != 1 || found[0].Host != c.culprit {
 				t.Errorf("the bad plan: got %q, want a refusal of %s", describe(found), c.culprit)
 			}
-			if found := verify.CheckExcept(c.invariant, v, planOf(v, c.bad)); len(found) > 0 {
+			if found := verify.Check(c.invariant, v, planOf(v, c.bad)); len(found) > 0 {
 				t.Errorf("the bad plan breaks more than %s: %q", c.invariant, describe(found))
 			}
-			if found := verify.Check(v, planOf(v, c.good)); len(found) > 0 {
+			if found := verify.Check("", v, planOf(v, c.good)); len(found) > 0 {
 				t.Errorf("the good plan: %q", describe(found))
 			}
 		})
@@ -191,7 +191,7 @@ func TestLowerVersionIsListed(t *testing.T) {
 	for version, isLower := range map[string]bool{"v1.37.0": true, "v1.37.1": false, "v1.37.2": false} {
 		v := healthy(t)
 		p := planOf(v, []step.Step{on("worker-1", step.VersionOf(step.ProgramKubelet, version))})
-		found := verify.Check(v, p)
+		found := verify.Check("", v, p)
 		if listed := strings.Contains(fmt.Sprint(p.Downgrades), "worker-1"); listed != isLower || len(found) > 0 {
 			t.Errorf("%s: downgrades %q, refusals %q", version, p.Downgrades, describe(found))
 		}
@@ -200,7 +200,7 @@ func TestLowerVersionIsListed(t *testing.T) {
 
 func TestStepWithoutEffectsIsRefused(t *testing.T) {
 	v := healthy(t)
-	if found := verify.Check(v, planOf(v, []step.Step{on("cp-1")})); len(found) != 1 {
+	if found := verify.Check("", v, planOf(v, []step.Step{on("cp-1")})); len(found) != 1 {
 		t.Errorf("got %q", describe(found))
 	}
 }
@@ -215,7 +215,7 @@ func TestARescueHeedsAnUnknownQuorumWhileTheAPIWorks(t *testing.T) {
 		if !apiWorks {
 			v.State.Cluster = nil
 		}
-		found := verify.Check(v, planOf(v, []step.Step{on("cp-2", step.PausesMember)}))
+		found := verify.Check("", v, planOf(v, []step.Step{on("cp-2", step.PausesMember)}))
 		if refused := len(found) > 0; refused != apiWorks {
 			t.Errorf("the API works: %t; refusals: %q", apiWorks, describe(found))
 		}
