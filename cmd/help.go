@@ -28,15 +28,14 @@ func addManual(root *cobra.Command) {
 	help.RunE = func(c *cobra.Command, args []string) error {
 		name, section, _ := strings.Cut(strings.Join(args, "#"), "#")
 		command, _, _ := root.Find(args)
-		current, anchor := page.Locate(name, section)
-		found, isPage := page.Find(current)
+		found, isPage := page.Find(name)
 		switch {
 		case command != root, name == "":
 			ofCommand(c, args)
 		case name == "manual":
 			return listPages(c.OutOrStdout())
 		case isPage:
-			return printPage(c.OutOrStdout(), found, anchor)
+			return printPage(c.OutOrStdout(), found, section)
 		case strings.Contains(name, "."):
 			fixes := append(nearestTopics(name), "list the pages: hactl help manual")
 			return cli.Usage(fmt.Sprintf("the manual has no page %.80q", name), fixes...)
@@ -102,10 +101,6 @@ func printPage(w io.Writer, p page.Page, section string) error {
 // nearestTopics returns the commands that print the pages and sections with a name like this one.
 func nearestTopics(name string) []string {
 	pages, sections := map[string]string{}, map[string]string{}
-	for _, former := range page.FormerPages() {
-		current, anchor := page.Locate(former, "")
-		pages[stem(former)] = strings.TrimSpace(current + " " + anchor)
-	}
 	for _, g := range page.Contents() {
 		for _, p := range g.Pages {
 			pages[stem(p.Name)] = p.Name

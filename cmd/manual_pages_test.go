@@ -33,7 +33,7 @@ func TestMessagesCitePagesThatHactlPrints(t *testing.T) {
 		}
 		return err
 	}
-	for _, dir := range []string{"../app", "../phases", "../config", "../etcd", "."} {
+	for _, dir := range []string{"../app", "../phases", "../config", "../etcd", "../internal", "."} {
 		err := filepath.WalkDir(dir, check)
 		if err != nil {
 			t.Fatal(err)

@@ -77,7 +77,7 @@ func TestNodeThatBypassesTheEndpointKeepsItsServer(t *testing.T) {
 		s.apply().exits(0)
 		s.Machines["worker-1"].Kubelet.Server = "https://10.0.0.11:6443"
 		s.markAbsent("cp-1")
-		s.apply().exits(5, "10.0.0.11:6443, which nodes still use", "worker-1", "cluster.md nodes-use-an-old-address").unchanged()
+		s.apply().exits(5, "10.0.0.11:6443, which nodes still use", "worker-1", "configuration.md nodes-use-an-old-address").unchanged()
 	})
 }
 
@@ -168,7 +168,7 @@ func TestResetBelievesTheCluster(t *testing.T) {
 }
 
 func TestAllControlPlanesLostWithEtcdIntact(t *testing.T) {
-	const procedure = "hactl help cluster.md all-control-planes-are-lost"
+	const procedure = "hactl help recovery.md all-control-planes-are-lost"
 	simulate(t, "external-etcd", func(s *site) {
 		s.apply().exits(0)
 		s.Machines["cp-1"].Off, s.Machines["cp-2"].Off = true, true

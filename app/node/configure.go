@@ -40,7 +40,7 @@ var unknownField = regexp.MustCompile(`unknown field "\w{1,40}"`)
 
 // ReadSettings decodes and validates the input of Configure, in YAML or JSON.
 func ReadSettings(data []byte) (in ConfigureInput, err error) {
-	const fix = "see the fields: hactl help cluster-hosts.md"
+	const fix = "see the fields: hactl help hosts.md"
 	if data = textfile.Decode(data); len(bytes.TrimSpace(data)) == 0 {
 		return in, phases.CodeUsage.Fault("the settings are empty", nil, "to undo all that hactl has set, write: {}")
 	}

@@ -47,7 +47,7 @@ func noRuntime() error {
 
 func otherRuntime(have, forced Runtime) error {
 	return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd is set up on this host with --runtime %s already, not %s", have, forced), nil,
-		"leave --runtime out", "or take this host's member out first, and its data away; see: hactl help external-etcd.md")
+		"leave --runtime out", "or take this host's member out first, and its data away; see: hactl help etcd.md external-etcd")
 }
 
 func nodeOfCluster() error {
@@ -71,7 +71,7 @@ func (t *Task) otherMember(name, peer string) error {
 	return phases.CodeUnsafe.Fault(fmt.Sprintf("%s is of another etcd member: %s at %s", t.file(), name, peer),
 		fmt.Errorf("this host's would be %s at %s", t.Name, t.PeerURL()),
 		"give the name and the address that it had: --node-name, --advertise-address",
-		"or, if the host has got others, take that member out first; see: hactl help external-etcd.md")
+		"or, if the host has got others, take that member out first; see: hactl help etcd.md external-etcd")
 }
 
 func (t *Task) otherDirectory(dir string) error {
@@ -88,7 +88,7 @@ func (t *Task) joinedAlready() error {
 func (t *Task) ownCluster() error {
 	return phases.CodeUnsafe.Fault("this host began an etcd cluster of its own, with hactl etcd init, and cannot join another one",
 		fmt.Errorf("%s says so", t.file()),
-		"if that cluster holds nothing that is needed, take it away first; see: hactl help external-etcd.md")
+		"if that cluster holds nothing that is needed, take it away first; see: hactl help etcd.md external-etcd")
 }
 
 func (t *Task) strayData(data *etcd.Owner) error {

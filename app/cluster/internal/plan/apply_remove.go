@@ -147,7 +147,7 @@ func (r *remover) awaitsUnlisted(h spec.Host) bool {
 	behind := r.unlistedPlanes(c.Config.Etcd.External != nil && slices.Contains(c.Config.Etcd.External.Endpoints, h.EtcdURL()))
 	if len(behind) > 0 {
 		r.skip("the removal of "+h.Name+" has to wait", "these control planes may still use it: "+report.Names(behind, report.Most),
-			"follow these steps: hactl help cluster.md nodes-use-an-old-address")
+			"follow these steps: hactl help configuration.md nodes-use-an-old-address")
 	}
 	return len(behind) > 0
 }
@@ -189,7 +189,7 @@ func (r *remover) checkForeignMembers() {
 		case m == nil:
 		case h.Absent && f != nil && f.Etcd.Service:
 			r.refuse(h, "its etcd member would keep its vote, because another installer runs it",
-				"first take etcd over, without absent: true; see: hactl help move-etcd.md take-over-a-cluster-of-kubespray")
+				"first take etcd over, without absent: true; see: hactl help kubeadm.md take-over-a-kubespray-cluster")
 		case r.Lost(h) && (f == nil || f.Bare()):
 			r.skip("the etcd member of "+h.Name+" keeps its vote", "another installer has set it up",
 				"remove the member "+phases.Foreign(m.ID)+" with the etcdctl of that installer")

@@ -169,7 +169,7 @@ func Unready(s *health.Status) []string {
 // noControlPlane is the refusal for a cluster whose data has outlasted all its control planes.
 func noControlPlane(what string) error {
 	return phases.CodeUnsafe.Fault(what, errors.New("the cluster's data is elsewhere, and a new control plane needs the old keys for it"),
-		"follow these steps: hactl help cluster.md all-control-planes-are-lost")
+		"follow these steps: hactl help recovery.md all-control-planes-are-lost")
 }
 
 // checkOneEtcd refuses an unfinished recovery, a split, and data of etcd on hosts that are not meant to have any. The

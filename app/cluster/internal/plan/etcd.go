@@ -171,7 +171,7 @@ func (b *builder) stopEtcd(h spec.Host, move dataMove) (steps []step.Step) {
 	} else if f.Files[EtcdUnit] != "" {
 		steps = append(steps, command(h, "systemctl", "disable", "--now", "hactl-etcd").does(step.Stops))
 	} else if !f.Bare() && !f.Etcd.Recovering { // a recovery gives the unit another name
-		b.refuse(h, "hactl-etcd.service does not run its etcd", "remove the host; see: hactl help external-etcd.md")
+		b.refuse(h, "hactl-etcd.service does not run its etcd", "remove the host; see: hactl help etcd.md external-etcd")
 	}
 	if f.Etcd.HasData {
 		// A repetition waits for an attempt that has lost its connection, and may then find nothing.

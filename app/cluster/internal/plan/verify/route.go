@@ -123,7 +123,7 @@ func (f *forecast) cutOff(h spec.Host, r route, isEndpoint bool) *Violation {
 	case isEndpoint:
 		v.Fault.Fixes = []string{"set controlPlaneEndpoint to an address that works without " + h.Name}
 	default:
-		v.Fault.Fixes = []string{"follow these steps: hactl help cluster.md nodes-use-an-old-address"}
+		v.Fault.Fixes = []string{"follow these steps: hactl help configuration.md nodes-use-an-old-address"}
 		v.Skippable = h.Role == spec.LoadBalancer
 	}
 	if h.Absent && !v.Skippable {
