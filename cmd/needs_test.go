@@ -44,17 +44,11 @@ func add[S any](paths map[string]bool, list []phases.Phase[S]) {
 	phases.Walk(list, func(path string, _ *phases.Phase[S]) { paths[path] = true })
 }
 
-// alsoPhases are words that are a phase's path and mean something else in a
-// list of a file. So do all names of flags.
-var alsoPhases = map[string]string{
-	"load-balancer": "lb/lb.go", // another name of command lb
-}
-
 // What a phase needs stands at the phase: neither app nor cmd has a map or a
 // list of phases by their paths, which a rename would silently empty.
 func TestNoListOfPhasePaths(t *testing.T) {
 	paths := phasePaths()
-	commands(newCommand(&cli.Program{}), func(c *cobra.Command) {
+	commands(newCommand(&cli.Program{}), func(c *cobra.Command) { // the name of a flag means something else in a list
 		c.Flags().VisitAll(func(f *pflag.Flag) { delete(paths, f.Name) })
 	})
 	if !paths["control-plane/apiserver"] || len(paths) < 60 {
@@ -73,7 +67,7 @@ func TestNoListOfPhasePaths(t *testing.T) {
 					return true
 				}
 				for _, e := range lit.Elts {
-					if path := elementOf(lit.Type, e); paths[path] && alsoPhases[path] != file {
+					if path := elementOf(lit.Type, e); paths[path] {
 						t.Errorf("%s: the phase %q stands in a list: say it at the phase, see phases.Phase", set.Position(e.Pos()), path)
 					}
 				}

@@ -13,10 +13,8 @@ import (
 
 // New returns the commands about load balancers.
 func New(h *cli.Program) *cobra.Command {
-	c := cli.Group("lb", "Set up and check load balancers for the control planes",
+	return cli.Group("lb", "Set up and check load balancers for the control planes",
 		newRender(h), newInstall(h), newSync(h), newCheck(h), newAgent(h))
-	c.Aliases = []string{"load-balancer"}
-	return c
 }
 
 // lbFlags describe a load balancer.
