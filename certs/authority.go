@@ -101,19 +101,19 @@ func NewAuthority(spec AuthoritySpec, key crypto.Signer, now time.Time) (*Author
 	return &Authority{Cert: cert, Key: key}, nil
 }
 
-// ErrNotSelfSigned says that another CA signed that of an authority.
-var ErrNotSelfSigned = errors.New("another CA signed this one, so only that can renew it")
+// errNotSelfSigned says that another CA signed that of an authority.
+var errNotSelfSigned = errors.New("another CA signed this one, so only that can renew it")
 
 // Renew returns the authority with a new certificate for the same key and subject,
 // so that what it has signed stays valid. It returns ErrExternalCA without the key,
-// and ErrNotSelfSigned for an intermediate CA.
+// and errNotSelfSigned for an intermediate CA.
 func (a *Authority) Renew(validity time.Duration, now time.Time) (*Authority, error) {
 	old := a.Cert
 	switch {
 	case a.Key == nil:
 		return nil, ErrExternalCA
 	case old.CheckSignatureFrom(old) != nil:
-		return nil, ErrNotSelfSigned
+		return nil, errNotSelfSigned
 	}
 	// The rest of a parsed certificate is what CreateCertificate takes: also the
 	// subject as it is encoded, and the key's ID, by which others find the CA.

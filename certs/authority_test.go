@@ -227,7 +227,7 @@ func TestRenew(t *testing.T) {
 	if _, err := (&Authority{Cert: old.Cert}).Renew(0, now); !errors.Is(err, ErrExternalCA) {
 		t.Errorf("without the key: %v", err)
 	}
-	if _, err := (&Authority{Cert: leaf.Cert, Key: key}).Renew(0, now); !errors.Is(err, ErrNotSelfSigned) {
+	if _, err := (&Authority{Cert: leaf.Cert, Key: key}).Renew(0, now); !errors.Is(err, errNotSelfSigned) {
 		t.Errorf("signed by another: %v", err)
 	}
 }

@@ -32,8 +32,8 @@ var (
 	ErrNoPEM = errors.New("no such PEM block")
 	// ErrEncryptedKey says that a key needs a passphrase, which no component can supply.
 	ErrEncryptedKey = errors.New("the private key is encrypted with a passphrase")
-	// ErrUnsupportedKey says that a key is neither RSA nor ECDSA.
-	ErrUnsupportedKey = errors.New("the key is neither RSA nor ECDSA")
+	// errUnsupportedKey says that a key is neither RSA nor ECDSA.
+	errUnsupportedKey = errors.New("the key is neither RSA nor ECDSA")
 )
 
 // EncodeCert writes certificates as PEM, in the given order.
@@ -71,7 +71,7 @@ func parseAll[T any](data []byte, blockType, what string, parse func([]byte) (T,
 }
 
 // EncodeKey writes a private key as kubeadm does: PKCS #1 for RSA, SEC 1 for
-// ECDSA. It returns ErrUnsupportedKey for other keys.
+// ECDSA. It returns errUnsupportedKey for other keys.
 func EncodeKey(key crypto.Signer) ([]byte, error) {
 	switch k := key.(type) {
 	case *rsa.PrivateKey:
@@ -83,7 +83,7 @@ func EncodeKey(key crypto.Signer) ([]byte, error) {
 		}
 		return pem.EncodeToMemory(&pem.Block{Type: blockECKey, Bytes: der}), nil
 	}
-	return nil, ErrUnsupportedKey
+	return nil, errUnsupportedKey
 }
 
 // Blocks returns the certificates and keys of PEM data, in their order, without
@@ -112,7 +112,7 @@ func HoldsKey(data []byte) bool {
 }
 
 // ParseKey reads the first private key of PEM data, as PKCS #1, SEC 1 or
-// PKCS #8. It returns ErrNoPEM if data has none and ErrUnsupportedKey for a key
+// PKCS #8. It returns ErrNoPEM if data has none and errUnsupportedKey for a key
 // that is neither RSA nor ECDSA. Errors never quote the key. Go checks an RSA key for 2 ms,
 // and the phases read the same few keys again and again, so keys that were read are kept.
 func ParseKey(data []byte) (crypto.Signer, error) {
@@ -150,7 +150,7 @@ func parseKey(data []byte) (crypto.Signer, error) {
 	return nil, fmt.Errorf("%w: %s", ErrNoPEM, blockPKCS8Key)
 }
 
-// signer returns ErrUnsupportedKey for keys that EncodeKey cannot write.
+// signer returns errUnsupportedKey for keys that EncodeKey cannot write.
 func signer(key crypto.PrivateKey, err error) (crypto.Signer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the private key cannot be read: %w", err)
@@ -161,7 +161,7 @@ func signer(key crypto.PrivateKey, err error) (crypto.Signer, error) {
 	case *ecdsa.PrivateKey:
 		return k, nil
 	}
-	return nil, ErrUnsupportedKey
+	return nil, errUnsupportedKey
 }
 
 // EncodePublicKey writes a public key as PKIX (RFC 5280).

@@ -67,10 +67,10 @@ func TestParseKeyRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ParseKey(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})); !errors.Is(err, ErrUnsupportedKey) {
+	if _, err := ParseKey(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})); !errors.Is(err, errUnsupportedKey) {
 		t.Errorf("Ed25519: %v", err)
 	}
-	if _, err := EncodeKey(ed); !errors.Is(err, ErrUnsupportedKey) {
+	if _, err := EncodeKey(ed); !errors.Is(err, errUnsupportedKey) {
 		t.Errorf("encode Ed25519: %v", err)
 	}
 	if _, err := ParseKey(nil); !errors.Is(err, ErrNoPEM) {

@@ -20,8 +20,8 @@ var (
 	// ErrWrongKey says that data was sealed with a different key or was changed
 	// afterwards.
 	ErrWrongKey = errors.New("the certificate key does not open the data")
-	// ErrTruncated says that data is too short to be sealed data.
-	ErrTruncated = errors.New("the sealed data is truncated")
+	// errTruncated says that data is too short to be sealed data.
+	errTruncated = errors.New("the sealed data is truncated")
 )
 
 // CertificateKeyError says why a text is not a certificate key. It never quotes
@@ -77,14 +77,14 @@ func Seal(key [CertificateKeySize]byte, plain []byte) ([]byte, error) {
 }
 
 // Open decrypts sealed data. It returns ErrWrongKey if the key is a different one
-// or the data was changed, and ErrTruncated if the data is too short.
+// or the data was changed, and errTruncated if the data is too short.
 func Open(key [CertificateKeySize]byte, sealed []byte) ([]byte, error) {
 	gcm, err := newGCM(key)
 	if err != nil {
 		return nil, fmt.Errorf("open: %w", err)
 	}
 	if len(sealed) < gcm.Overhead() {
-		return nil, ErrTruncated
+		return nil, errTruncated
 	}
 	plain, err := gcm.Open(nil, nil, sealed, nil)
 	if err != nil {

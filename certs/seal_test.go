@@ -68,7 +68,7 @@ func TestSealOpen(t *testing.T) {
 		if _, err := Open(key, sealed); !errors.Is(err, ErrWrongKey) {
 			t.Errorf("changed data: %v", err)
 		}
-		if _, err := Open(key, sealed[:10]); !errors.Is(err, ErrTruncated) {
+		if _, err := Open(key, sealed[:10]); !errors.Is(err, errTruncated) {
 			t.Errorf("cut data: %v", err)
 		}
 	}
@@ -119,7 +119,7 @@ func FuzzOpen(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, err := Open(key, data)
-		if err != nil && !errors.Is(err, ErrWrongKey) && !errors.Is(err, ErrTruncated) {
+		if err != nil && !errors.Is(err, ErrWrongKey) && !errors.Is(err, errTruncated) {
 			t.Fatalf("an error of no known kind: %v", err)
 		}
 	})

@@ -117,8 +117,8 @@ type Migrating struct {
 	migration *migration.Task
 }
 
-// MigratePhases is the migration to etcd, from top to bottom.
-func MigratePhases() []phases.Phase[Migrating] {
+// migratePhases is the migration to etcd, from top to bottom.
+func migratePhases() []phases.Phase[Migrating] {
 	data, init := func(s *Migrating) *migration.Task { return s.migration }, func(s *Migrating) *bootstrap.Initial { return s.Initial }
 	return []phases.Phase[Migrating]{
 		phases.Lift(migration.CheckPhase(), data),
@@ -183,9 +183,9 @@ func Migrate(ctx context.Context, a *app.App, in MigrateInput, title func(string
 	defer s.PKI.Keys.Close()
 	defer s.Endpoint.Stop()
 	if in.DryRun {
-		return r, run(MigratePhases()[:1], s)
+		return r, run(migratePhases()[:1], s)
 	}
-	if err := run(MigratePhases(), s); err != nil {
+	if err := run(migratePhases(), s); err != nil {
 		return nil, err
 	}
 	r.Keys, r.Paused = t.Keys, t.Paused.Round(100*time.Millisecond).Seconds()

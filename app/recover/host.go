@@ -104,8 +104,8 @@ type restoringHost struct {
 	recorder recorder
 }
 
-// RestoreHostPhases is recover on an etcd host with a snapshot, from top to bottom.
-func RestoreHostPhases() []phases.Phase[restoringHost] {
+// restoreHostPhases is recover on an etcd host with a snapshot, from top to bottom.
+func restoreHostPhases() []phases.Phase[restoringHost] {
 	data := func(r *restoringHost) *recovery.Snapshot { return &r.data }
 	list := []phases.Phase[restoringHost]{phases.Lift(recovery.CheckPhase(), data)}
 	for _, p := range appetcd.InitPhases() {
@@ -173,7 +173,7 @@ func restoreHost(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 		return have || r.data.Unfinished(ctx), err
 	}
 	title(fmt.Sprintf("recovery of etcd on %s, with its data of %s", tasks.Member.Name, at(saved.content.Time)))
-	list := RestoreHostPhases()
+	list := restoreHostPhases()
 	if err := phases.Run(ctx, list, r, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}

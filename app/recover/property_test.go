@@ -61,7 +61,7 @@ func restoreOn(w *apptest.World, data []byte, c *config.Init) *apptest.Log {
 	defer r.PKI.Keys.Close()
 	defer r.Endpoint.Stop()
 	r.data.Restore = func(ctx context.Context, to database.Dirs) error { return w.Host.Mkdir(ctx, to.Data+"/member", 0o700) }
-	check(t, phases.Run(ctx, bootstrap.Configured(RestorePhases(), &r.NodeTasks, nil), r, phases.Options{Notify: notify, Now: m.Now}))
+	check(t, phases.Run(ctx, bootstrap.Configured(restorePhases(), &r.NodeTasks, nil), r, phases.Options{Notify: notify, Now: m.Now}))
 	return log
 }
 

@@ -67,8 +67,8 @@ type Restoring struct {
 	recorder recorder
 }
 
-// RestorePhases is recover with a snapshot, from top to bottom.
-func RestorePhases() []phases.Phase[Restoring] {
+// restorePhases is recover with a snapshot, from top to bottom.
+func restorePhases() []phases.Phase[Restoring] {
 	data := func(r *Restoring) *recovery.Snapshot { return &r.data }
 	node := func(r *Restoring) *recovery.SavedNode { return &r.node }
 	kept := func(r *Restoring) *recovery.SavedFiles { return &r.kept }
@@ -185,7 +185,7 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 	defer r.PKI.Keys.Close()
 	defer r.Endpoint.Stop()
 	title(fmt.Sprintf("recovery of the cluster of %s on %s, with its data of %s", content.Node, init.Config.Node.Name, at(content.Time)))
-	list := RestorePhases()
+	list := restorePhases()
 	if r.data.Load != nil {
 		list, r.Datastore.Restoring = intoDatabase(list), r.data.Unfinished(ctx)
 	}

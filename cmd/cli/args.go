@@ -80,9 +80,9 @@ func OneOf(what string, list []string) cobra.PositionalArgs {
 	}
 }
 
-// SimilarFlag returns the fix for a flag that does not exist: the flag that may be
+// similarFlag returns the fix for a flag that does not exist: the flag that may be
 // meant, if there is one.
-func SimilarFlag(c *cobra.Command, err error) []string {
+func similarFlag(c *cobra.Command, err error) []string {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
 		return nil

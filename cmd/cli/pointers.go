@@ -102,7 +102,7 @@ func FlagError(c *cobra.Command, err error) error {
 	if args := c.Flags().Args(); len(args) > 0 && pointers[c.CommandPath()+" "+args[0]] != nil {
 		return noArgs(c, args)
 	}
-	fixes := SimilarFlag(c, err)
+	fixes := similarFlag(c, err)
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) {
 		if to := pointToFlag(c, unknown.GetSpecifiedName()); to != nil {

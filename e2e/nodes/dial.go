@@ -31,7 +31,7 @@ func (l *Lab) Dial(ctx context.Context, network, address string) (conn net.Conn,
 
 // InNetwork calls do on a thread in the node's network namespace. Sockets that do
 // creates on this thread stay in that namespace; the rest of the process is not
-// affected. It returns ErrOff if the node is off.
+// affected. It returns errOff if the node is off.
 func (n *Node) InNetwork(do func()) error {
 	r, err := n.load()
 	if err != nil {

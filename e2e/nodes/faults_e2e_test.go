@@ -68,7 +68,7 @@ func testPower(t *testing.T, n *Node) {
 	run(t, n, "sh", "-c", "echo kept >/root/kept && sync")
 	must(t, n.PowerOff(t.Context()))
 	must(t, n.PowerOff(t.Context()))
-	if _, err := n.Run(t.Context(), "true"); !errors.Is(err, ErrOff) || n.Running() {
+	if _, err := n.Run(t.Context(), "true"); !errors.Is(err, errOff) || n.Running() {
 		t.Errorf("run on a node without power: %v", err)
 	}
 	must(t, n.Boot(t.Context()))

@@ -99,8 +99,8 @@ func TestDownLeavesNothing(t *testing.T) {
 	if _, err := Open(lab.Name()); !errors.Is(err, ErrNoLab) {
 		t.Errorf("open after down: %v, want ErrNoLab", err)
 	}
-	if _, err := cp.Run(t.Context(), "true"); !errors.Is(err, ErrOff) {
-		t.Errorf("run after down: %v, want ErrOff", err)
+	if _, err := cp.Run(t.Context(), "true"); !errors.Is(err, errOff) {
+		t.Errorf("run after down: %v, want errOff", err)
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// ErrOff means that the node is off.
-var ErrOff = errors.New("the node is off")
+// errOff means that the node is off.
+var errOff = errors.New("the node is off")
 
 // Node is one machine of a lab. Its name and address never change.
 type Node struct {
@@ -57,12 +57,12 @@ type running struct {
 	Init  process // the node's process 1
 }
 
-// load returns ErrOff if the node is off.
+// load returns errOff if the node is off.
 func (n *Node) load() (running, error) {
 	var r running
 	err := readJSON(n.dir("running.json"), &r)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && !r.Power.alive()) {
-		return r, fmt.Errorf("%s: %w", n.name, ErrOff)
+		return r, fmt.Errorf("%s: %w", n.name, errOff)
 	}
 	if err != nil || r.Init.alive() {
 		return r, err
@@ -70,7 +70,7 @@ func (n *Node) load() (running, error) {
 	// A node that rebooted has a new process 1.
 	r.Init, err = r.Power.container()
 	if err != nil {
-		return r, fmt.Errorf("%s: %w: %w", n.name, ErrOff, err)
+		return r, fmt.Errorf("%s: %w: %w", n.name, errOff, err)
 	}
 	return r, writeJSON(n.dir("running.json"), r)
 }
@@ -85,7 +85,7 @@ func (n *Node) Running() bool {
 // written to the disk is lost. It is not an error if the node is off.
 func (n *Node) PowerOff(ctx context.Context) error {
 	r, err := n.load()
-	if err != nil && !errors.Is(err, ErrOff) {
+	if err != nil && !errors.Is(err, errOff) {
 		return err
 	}
 	if err := r.Init.kill(killSignal); err != nil {
@@ -106,7 +106,7 @@ func (n *Node) PowerOff(ctx context.Context) error {
 // Shutdown stops the node cleanly, as "systemctl poweroff" does.
 func (n *Node) Shutdown(ctx context.Context) error {
 	r, err := n.load()
-	if errors.Is(err, ErrOff) {
+	if errors.Is(err, errOff) {
 		return nil
 	}
 	if err != nil {

@@ -86,7 +86,7 @@ func (n *Node) finish(command *exec.Cmd, argv []string) (Result, error) {
 }
 
 // Command returns a command for the node that is not started, for a caller that needs
-// its input, its output while it runs, or a terminal. It returns ErrOff if the node is
+// its input, its output while it runs, or a terminal. It returns errOff if the node is
 // off. The command ends with the node.
 func (n *Node) Command(ctx context.Context, argv ...string) (*exec.Cmd, error) {
 	r, err := n.load()

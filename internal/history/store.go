@@ -32,8 +32,8 @@ func Read(ctx context.Context, disk Disk) nodeinfo.History {
 	return Decode(data)
 }
 
-// Add writes records into a host's file. It replaces a damaged one.
-func Add(ctx context.Context, disk Disk, records ...nodeinfo.RecoveryRecord) error {
+// add writes records into a host's file. It replaces a damaged one.
+func add(ctx context.Context, disk Disk, records ...nodeinfo.RecoveryRecord) error {
 	data, err := Records(Read(ctx, disk).Records).With(records...).Encode()
 	if err == nil {
 		err = disk.WriteFile(ctx, nodeinfo.HistoryFile, data, 0o600)
@@ -47,7 +47,7 @@ func Add(ctx context.Context, disk Disk, records ...nodeinfo.RecoveryRecord) err
 // Append writes the record of a rebuild into a host's file, as its last one. Run may be nil.
 func Append(ctx context.Context, disk Disk, record nodeinfo.RecoveryRecord, run *nodeinfo.Recovery) error {
 	record.Time = Records(Read(ctx, disk).Records).Next(record.Time)
-	return Add(ctx, disk, Completed(record, run))
+	return add(ctx, disk, Completed(record, run))
 }
 
 // Share gives a host and the etcd with an ID the records of that cluster which only the other has.
@@ -59,7 +59,7 @@ func Share(ctx context.Context, disk Disk, store Store, id string) error {
 	own := Records(Read(ctx, disk).Records)
 	lineage := own.With(Decode(stored).Records...).Lineage(id)
 	if len(lineage) > len(own.Lineage(id)) {
-		if err := Add(ctx, disk, lineage...); err != nil {
+		if err := add(ctx, disk, lineage...); err != nil {
 			return err
 		}
 	}

@@ -95,15 +95,15 @@ func TestRead(t *testing.T) {
 
 func TestAdd(t *testing.T) {
 	disk := &memory{content: map[string]string{nodeinfo.HistoryFile: "{damaged"}}
-	if err := Add(t.Context(), disk, made("b", 1, "a")); err != nil || disk.content[nodeinfo.HistoryFile] != stored {
+	if err := add(t.Context(), disk, made("b", 1, "a")); err != nil || disk.content[nodeinfo.HistoryFile] != stored {
 		t.Errorf("a damaged file has become %q, %v", disk.content, err)
 	}
-	err := Add(t.Context(), disk, made("c", 2, "b"))
+	err := add(t.Context(), disk, made("c", 2, "b"))
 	if diff := cmp.Diff(Records{made("b", 1, "a"), made("c", 2, "b")}, Records(Read(t.Context(), disk).Records)); diff != "" || err != nil {
 		t.Errorf("%v, -want +got\n%s", err, diff)
 	}
 	disk.writeErr = fs.ErrPermission
-	if err := Add(t.Context(), disk, made("d", 3)); !errors.Is(err, fs.ErrPermission) {
+	if err := add(t.Context(), disk, made("d", 3)); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("on a read-only disk: %v", err)
 	}
 }

@@ -32,9 +32,9 @@ type Change struct {
 	ByHactl bool `json:"byHactl,omitempty"`
 }
 
-// Compare returns what differs between a state that has worked and the present one, the most likely cause of
+// compare returns what differs between a state that has worked and the present one, the most likely cause of
 // a failure first.
-func Compare(then, now State) (list []Change) {
+func compare(then, now State) (list []Change) {
 	for area, earlier := range then {
 		present, known := now[area]
 		if !known {
@@ -53,19 +53,19 @@ func Compare(then, now State) (list []Change) {
 			}
 		}
 	}
-	return Ranked(slices.DeleteFunc(list, func(c Change) bool { return c.weight() == 0 }), Symptom{})
+	return ranked(slices.DeleteFunc(list, func(c Change) bool { return c.weight() == 0 }), Symptom{})
 }
 
-// CompareHosts returns how a host differs in those things on which all working hosts agree.
-func CompareHosts(own State, working []State) (list []Change) {
+// compareHosts returns how a host differs in those things on which all working hosts agree.
+func compareHosts(own State, working []State) (list []Change) {
 	if len(working) == 0 {
 		return nil
 	}
-	list = slices.DeleteFunc(Compare(working[0], own), func(c Change) bool {
+	list = slices.DeleteFunc(compare(working[0], own), func(c Change) bool {
 		return c.isIndividual() || c.isRouteThrough(own) || c.isRouteThrough(working[0])
 	})
 	for _, other := range working[1:] {
-		also := Compare(other, own)
+		also := compare(other, own)
 		list = slices.DeleteFunc(list, func(c Change) bool { return !slices.Contains(also, c) })
 	}
 	return list
@@ -236,8 +236,8 @@ func (c Change) likelihood(s Symptom) int {
 	return n
 }
 
-// Ranked returns changes with the most likely cause of a symptom first.
-func Ranked(list []Change, s Symptom) []Change {
+// ranked returns changes with the most likely cause of a symptom first.
+func ranked(list []Change, s Symptom) []Change {
 	scores := map[Change]int{}
 	for _, c := range list {
 		scores[c] = c.likelihood(s)
@@ -268,7 +268,7 @@ func (c Change) sinceRecord() string {
 	return "new: " + withValue(thing, is)
 }
 
-// besideOthers describes a result of CompareHosts.
+// besideOthers describes a result of compareHosts.
 func (c Change) besideOthers() string {
 	thing, was, is := textfile.Foreign(c.Thing), textfile.Foreign(c.Was), textfile.Foreign(c.Is)
 	switch {

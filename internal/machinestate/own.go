@@ -28,9 +28,9 @@ func Watch(ctx context.Context, h ports.Machine) func(context.Context) error {
 			return nil
 		}
 		after := readAreas(ctx, h, settable, watchLimit)
-		during := Compare(before, after)
+		during := compare(before, after)
 		own := slices.DeleteFunc(slices.Clone(r.Own), func(c Change) bool { return slices.ContainsFunc(during, c.isOfSameThing) })
-		for _, c := range Compare(r.State, after) {
+		for _, c := range compare(r.State, after) {
 			// hactl makes no grave change, so one is a coincidence, and must not be hidden.
 			if slices.ContainsFunc(during, c.isOfSameThing) && !c.IsGrave() {
 				own = append(own, c)
@@ -52,9 +52,9 @@ func (c Change) isOfSameThing(other Change) bool {
 	return c.Area == other.Area && c.Thing == other.Thing
 }
 
-// changesTo is Compare, with a mark on the changes that hactl has made.
+// changesTo is compare, with a mark on the changes that hactl has made.
 func (r record) changesTo(now State) []Change {
-	list := Compare(r.State, now)
+	list := compare(r.State, now)
 	for i, c := range list {
 		list[i].ByHactl = slices.Contains(r.Own, c)
 	}

@@ -55,11 +55,11 @@ const MostLines = 8
 
 // Likely describes those of some changes that often break something.
 func Likely(changes []Change) []string {
-	return Lines(slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return c.weight() < likely }), Change.String)
+	return linesOf(slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return c.weight() < likely }), Change.String)
 }
 
-// Lines describes the first changes of a list.
-func Lines(changes []Change, describe func(Change) string) (lines []string) {
+// linesOf describes the first changes of a list.
+func linesOf(changes []Change, describe func(Change) string) (lines []string) {
 	for _, c := range changes[:min(len(changes), MostLines)] {
 		lines = append(lines, describe(c))
 	}
@@ -97,7 +97,7 @@ func (r *Report) Summary(s Symptom) string {
 	if !r.Since.IsZero() {
 		since += " at " + r.Since.UTC().Format(time.RFC3339)
 	}
-	heading, lines := "what has changed "+since+", most likely first:", Lines(Ranked(r.Changes, s), Change.String)
+	heading, lines := "what has changed "+since+", most likely first:", linesOf(ranked(r.Changes, s), Change.String)
 	// An edit is deliberate and rare, so only a grave change is more likely.
 	if slices.ContainsFunc(r.Changes, func(c Change) bool { return c.IsGrave() && !c.isSymptom() }) {
 		lines = append(lines, first(r.Files)...)
@@ -122,7 +122,7 @@ func (r *Report) Summary(s Symptom) string {
 
 // SummaryBeside is Summary for a host without a record. Names lists the working hosts.
 func (r *Report) SummaryBeside(names string, working []State, s Symptom) string {
-	lines := append(first(r.Files), Lines(Ranked(CompareHosts(r.State, working), s), Change.besideOthers)...)
+	lines := append(first(r.Files), linesOf(ranked(compareHosts(r.State, working), s), Change.besideOthers)...)
 	if len(lines) == 0 {
 		return "it has no record of a passed check, and does not differ from " + names
 	}

@@ -78,7 +78,7 @@ func ChangedMounts(ctx context.Context, h ports.Machine) map[string]Change {
 	if present == nil {
 		return nil
 	}
-	for _, c := range Compare(readRecord(ctx, h, File).State, State{Mounts: present.shortened()}) {
+	for _, c := range compare(readRecord(ctx, h, File).State, State{Mounts: present.shortened()}) {
 		if point := strings.TrimPrefix(c.Thing, theMount); isUsed(point) && point != "/" {
 			changed[point] = c
 		}

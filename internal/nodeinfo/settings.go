@@ -115,7 +115,7 @@ var (
 	PackageName  = newForm(`^[a-zA-Z0-9][\w+.-]{0,126}[\w+]$`, "the name of a package, without a version")
 	RegistryName = newForm(`^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?(:\d{1,5})?$`, "a registry's HOST or HOST:PORT, such as docker.io")
 	Exception    = newForm(`^[\w.*:\[][\w.:/\[\]-]{0,252}$`, "one host, domain, address or network")
-	KubeletFlag  = newForm(`^--\w[\w.-]*=\PC*$`, "one flag of the kubelet with its value")
+	kubeletFlag  = newForm(`^--\w[\w.-]*=\PC*$`, "one flag of the kubelet with its value")
 )
 
 // Check returns an error that says what the value should be.
@@ -152,7 +152,7 @@ func (s *Settings) Validate() error {
 	}
 	check("modules", ModuleName.Check, s.Modules...)
 	check("packages", PackageName.Check, s.Packages...)
-	check("kubeletFlags", KubeletFlag.Check, s.KubeletFlags...)
+	check("kubeletFlags", kubeletFlag.Check, s.KubeletFlags...)
 	if s.Address != "" {
 		check("address", Exception.Check, s.Address)
 	}

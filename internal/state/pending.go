@@ -143,7 +143,7 @@ func (p Pending) isOtherThan(command string) bool {
 }
 
 // What says in one line what is unfinished.
-func (p Pending) What() string { return Describe(p.Fact()) }
+func (p Pending) What() string { return describe(p.Fact()) }
 
 // Action returns the fix that ends the operation.
 func (p Pending) Action() nodeinfo.Action {
@@ -169,8 +169,8 @@ func (p Pending) Fact() nodeinfo.Pending {
 	return nodeinfo.Pending{Operation: string(p.Op), Mark: p.Mark, Unreadable: p.Unreadable, Finish: p.Action()}
 }
 
-// Describe says in one line what a host reports as unfinished.
-func Describe(p nodeinfo.Pending) string {
+// describe says in one line what a host reports as unfinished.
+func describe(p nodeinfo.Pending) string {
 	title := Op(p.Operation).Rule().Title
 	if p.Unreadable != "" {
 		return textfile.Foreign(p.Mark + ", the mark of " + title + ", " + p.Unreadable)

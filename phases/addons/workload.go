@@ -69,12 +69,12 @@ func (t *Task) enabled() []string {
 // before it finds out that it cannot create the new one.
 func AdmissionCheck(t *Task) phases.Check {
 	return phases.Check{Name: "PodAdmission", Run: func(ctx context.Context) error {
-		return CheckAdmission(ctx, kube.Patient(t.API, t.Limit), t.enabled()...)
+		return checkAdmission(ctx, kube.Patient(t.API, t.Limit), t.enabled()...)
 	}}
 }
 
-// CheckAdmission returns a *phases.Fault if the cluster would not create pods of the addons.
-func CheckAdmission(ctx context.Context, api kube.API, names ...string) error {
+// checkAdmission returns a *phases.Fault if the cluster would not create pods of the addons.
+func checkAdmission(ctx context.Context, api kube.API, names ...string) error {
 	for _, name := range names {
 		w, err := readWorkload(ctx, api, name)
 		if err != nil {

@@ -128,11 +128,11 @@ func (b *Bundle) Encode() ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Decode reads what Encode wrote. It accepts regular files only, each once, none
+// decode reads what Encode wrote. It accepts regular files only, each once, none
 // larger than 256 KiB, and none whose name leads out of its directory. Files
 // that are not part of the layout must be below "outside". Any other archive
 // gives an error that wraps ErrDamaged.
-func Decode(data []byte) (*Bundle, error) {
+func decode(data []byte) (*Bundle, error) {
 	if len(data) > maxTotal {
 		return nil, fmt.Errorf("%w: it holds more than %d bytes", sealed.ErrDamaged, maxTotal)
 	}

@@ -47,7 +47,7 @@ func TestRoundTrip(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err := Decode(data)
+			got, err := decode(data)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -125,8 +125,8 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			if b, err := Decode(c.data); !errors.Is(err, sealed.ErrDamaged) {
-				t.Errorf("%s: Decode() = %v, %v, want ErrDamaged", c.reason, b, err)
+			if b, err := decode(c.data); !errors.Is(err, sealed.ErrDamaged) {
+				t.Errorf("%s: decode() = %v, %v, want ErrDamaged", c.reason, b, err)
 			}
 		})
 	}
@@ -152,7 +152,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 func fuzzArchive(t *testing.T, data []byte) {
-	b, err := Decode(data)
+	b, err := decode(data)
 	if err != nil {
 		if !errors.Is(err, sealed.ErrDamaged) {
 			t.Errorf("%v is not ErrDamaged", err)
@@ -173,7 +173,7 @@ func fuzzArchive(t *testing.T, data []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := Decode(again)
+	c, err := decode(again)
 	if err != nil {
 		t.Fatalf("what was read cannot be read again: %v", err)
 	}

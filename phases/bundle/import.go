@@ -193,7 +193,7 @@ func (t *Import) openArchive(ctx context.Context, info host.Info) (*Bundle, erro
 	if err != nil {
 		return nil, err
 	}
-	b, err := Decode(plain)
+	b, err := decode(plain)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ func TestOnlyAnArchiveWithAKeyringHasFormat2(t *testing.T) {
 		if err != nil || !bytes.Contains(data, []byte(format)) {
 			t.Fatalf("with %s, the archive lacks %s: %v", name, format, err)
 		}
-		b, err := Decode(data)
+		b, err := decode(data)
 		if err != nil || len(b.Paths()) != 1 || b.Paths()[0] != layout.Path(name) {
 			t.Fatalf("%s does not come back: %v", name, err)
 		}
@@ -31,7 +31,7 @@ func TestOnlyAnArchiveWithAKeyringHasFormat2(t *testing.T) {
 		}
 	}
 	data, _ := (&Bundle{Layout: EtcdLayout(config.DefaultCertsDir, ForClient), Files: Files{atrest.FileName: {}}}).Encode()
-	if _, err := Decode(data); !errors.Is(err, sealed.ErrDamaged) {
+	if _, err := decode(data); !errors.Is(err, sealed.ErrDamaged) {
 		t.Errorf("credentials of etcd bring a keyring along: %v", err)
 	}
 }

@@ -290,7 +290,7 @@ func (r *Report) expiry(c nodecerts.Certificate) (_ phases.Symptom, what string)
 		soon = soonCA
 	}
 	if left := c.Expires.Sub(r.At); left < min(soon, c.Expires.Sub(*c.Begins)/10) {
-		return phases.CertExpiring, fmt.Sprintf("%s expires in %s, at %s", c.Path, Span(left), c.Expires.Format(time.RFC3339))
+		return phases.CertExpiring, fmt.Sprintf("%s expires in %s, at %s", c.Path, span(left), c.Expires.Format(time.RFC3339))
 	}
 	return "", ""
 }
@@ -364,8 +364,8 @@ func (e *Etcd) SlowDisks() (list []string) {
 
 func milliseconds(seconds float64) string { return fmt.Sprintf("%.0fms", seconds*1000) }
 
-// Span formats a length of time for people: "364d", "5h", "12m".
-func Span(d time.Duration) string {
+// span formats a length of time for people: "364d", "5h", "12m".
+func span(d time.Duration) string {
 	switch {
 	case d >= 48*time.Hour:
 		return fmt.Sprintf("%dd", int(d.Hours()/24))

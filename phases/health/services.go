@@ -99,13 +99,13 @@ func (c ServiceCheck) judge(ctx context.Context, o units.Own) (ServiceState, *ph
 	}
 	if o.Trigger == "" {
 		if f := jobstatus.Read(ctx, c.Host, o.Name); f != nil {
-			found := problem("runs, but has failed at its job for "+Span(f.Last.Sub(f.First)), log)
+			found := problem("runs, but has failed at its job for "+span(f.Last.Sub(f.First)), log)
 			found.Why = phases.Foreign(f.Error)
 			return ServiceFailed, found
 		}
 	}
 	if idle, overdue := c.overdue(ctx, o, active.Started); overdue {
-		return ServiceOverdue, problem("is overdue: it has not completed a run for "+Span(idle), log, retry)
+		return ServiceOverdue, problem("is overdue: it has not completed a run for "+span(idle), log, retry)
 	}
 	return ServiceOK, nil
 }

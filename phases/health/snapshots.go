@@ -43,7 +43,7 @@ func (r *Report) snapshotAdvice() []string {
 	}
 	lack := "there is no backup"
 	if s.Latest != nil {
-		lack = "the latest backup is " + Span(r.At.Sub(*s.Latest)) + " old"
+		lack = "the latest backup is " + span(r.At.Sub(*s.Latest)) + " old"
 	}
 	return []string{fmt.Sprintf("%s: %q saves no snapshot, because %s; change that, or schedule encrypted snapshots to another place",
 		lack, s.HinderedOn, phases.Foreign(s.Hindrance))}
@@ -59,7 +59,7 @@ func (s *Snapshots) Print(p *report.Printer, now time.Time) {
 	if s.Keyless {
 		hint = "; keep a copy elsewhere"
 	}
-	p.Line("latest snapshot        %s ago, on %q%s", Span(now.Sub(*s.Latest)), s.Node, hint)
+	p.Line("latest snapshot        %s ago, on %q%s", span(now.Sub(*s.Latest)), s.Node, hint)
 	if s.Verified == nil {
 		return
 	}
@@ -67,7 +67,7 @@ func (s *Snapshots) Print(p *report.Printer, now time.Time) {
 	if s.Problem != "" {
 		result = "failed"
 	}
-	p.Line("restore %s         %s ago, on %q", result, Span(now.Sub(*s.Verified)), s.VerifiedOn)
+	p.Line("restore %s         %s ago, on %q", result, span(now.Sub(*s.Verified)), s.VerifiedOn)
 }
 
 // snapshots judges the age of the latest snapshot, and the latest rehearsal of a restore.
@@ -91,7 +91,7 @@ func (r *Report) snapshots() (list []phases.Finding) {
 		nodeinfo.EachControlPlane.Look("see why on each control plane", "journalctl -u hactl-snapshots"),
 		nodeinfo.Here.Run("save one now, on one of them", "systemctl start hactl-snapshots"))
 	if latest := r.Snapshots.Latest; latest != nil {
-		f.What = fmt.Sprintf("the latest snapshot is %s old, although one is scheduled every %s", Span(r.At.Sub(*latest)), Span(every))
+		f.What = fmt.Sprintf("the latest snapshot is %s old, although one is scheduled every %s", span(r.At.Sub(*latest)), span(every))
 	}
 	return append(list, f)
 }

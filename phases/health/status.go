@@ -351,7 +351,7 @@ func remaining(left time.Duration) string {
 	if left <= 0 {
 		return "expired"
 	}
-	return Span(left)
+	return span(left)
 }
 
 // certificateNames are those of the list, in lines that fit behind the two

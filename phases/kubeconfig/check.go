@@ -17,14 +17,14 @@ import (
 )
 
 var (
-	// ErrOtherCA says that a kubeconfig trusts a CA other than the cluster's.
-	ErrOtherCA = errors.New("the file trusts another CA")
-	// ErrNoCredentials says that a kubeconfig cannot log in.
-	ErrNoCredentials = errors.New("the current user has no credentials")
-	// ErrNoKey says that a kubeconfig has no private key.
-	ErrNoKey = errors.New("the current user has no private key")
-	// ErrNoCA says that a kubeconfig lacks a CA.
-	ErrNoCA = errors.New("the current cluster has no certificate authority")
+	// errOtherCA says that a kubeconfig trusts a CA other than the cluster's.
+	errOtherCA = errors.New("the file trusts another CA")
+	// errNoCredentials says that a kubeconfig cannot log in.
+	errNoCredentials = errors.New("the current user has no credentials")
+	// errNoKey says that a kubeconfig has no private key.
+	errNoKey = errors.New("the current user has no private key")
+	// errNoCA says that a kubeconfig lacks a CA.
+	errNoCA = errors.New("the current cluster has no certificate authority")
 )
 
 // load returns nil without an error if the file does not exist.
@@ -84,7 +84,7 @@ func (t *Task) compare(ctx context.Context, u user, f *nodefiles.Kubeconfig, ca 
 		return t.bad(u, err)
 	}
 	if len(trusted) == 0 {
-		return t.bad(u, ErrNoCA)
+		return t.bad(u, errNoCA)
 	}
 	if !trusts(trusted, ca) {
 		return t.foreign(u)
@@ -115,9 +115,9 @@ func (t *Task) compareUser(ctx context.Context, u user, f *nodefiles.Kubeconfig,
 	case pair.Cert == nil && otherCredentials(f.User):
 		return nil // chosen by a person; only the API server can judge them
 	case pair.Cert == nil:
-		return t.bad(u, ErrNoCredentials)
+		return t.bad(u, errNoCredentials)
 	case pair.Key == nil:
-		return t.bad(u, ErrNoKey)
+		return t.bad(u, errNoKey)
 	}
 	if problems := keypair.Issued(pair, keypair.UserFiles(), append([]*x509.Certificate{ca.Cert}, ca.Chain...), u.leaf(t), t.now()); len(problems) > 0 {
 		return t.bad(u, problems)
@@ -142,7 +142,7 @@ func (t *Task) bad(u user, why error) error {
 func (t *Task) foreign(u user) error {
 	return &phases.Fault{
 		What: fmt.Sprintf("%s belongs to another cluster", t.file(u)),
-		Why:  fmt.Errorf("%w than the one in %s", ErrOtherCA, t.caCert()),
+		Why:  fmt.Errorf("%w than the one in %s", errOtherCA, t.caCert()),
 		Fixes: []string{
 			fmt.Sprintf("if this node is still part of that cluster, put its CA back into %s and %s", t.caCert(), t.caKey()),
 			"if not, " + t.regenerate(u),

@@ -282,10 +282,10 @@ func TestRefusals(t *testing.T) {
 		count  int // of all problems
 	}{
 		"OtherCA": {"it is of another cluster", func(t *testing.T, task *Task) { putCA(t, task) },
-			"admin", is(ErrOtherCA), "remove " + admin, 5},
+			"admin", is(errOtherCA), "remove " + admin, 5},
 		"NoCA": {"it would trust the machine's CAs", func(t *testing.T, task *Task) {
 			edit(t, task, admin, func(c *api.Cluster, _ *api.AuthInfo) { c.CertificateAuthorityData = nil })
-		}, "admin", is(ErrNoCA), admin, 1},
+		}, "admin", is(errNoCA), admin, 1},
 		"OtherNode": {"it came from another node", func(_ *testing.T, task *Task) { task.NodeName = "cp2" },
 			"kubelet", as[*certs.SubjectError](), "system:node:cp2", 1},
 		"OtherUser": {"the controller manager would be the scheduler", func(t *testing.T, task *Task) {
@@ -299,7 +299,7 @@ func TestRefusals(t *testing.T) {
 		}, "admin", is(certs.ErrKeyMismatch), admin, 1},
 		"NoCredentials": {"it cannot log in", func(t *testing.T, task *Task) {
 			edit(t, task, admin, func(_ *api.Cluster, a *api.AuthInfo) { *a = api.AuthInfo{} })
-		}, "admin", is(ErrNoCredentials), admin, 1},
+		}, "admin", is(errNoCredentials), admin, 1},
 		"LostCertificate": {"the file it points to is gone", func(t *testing.T, task *Task) {
 			edit(t, task, admin, func(_ *api.Cluster, a *api.AuthInfo) { *a = api.AuthInfo{ClientCertificate: "gone.pem"} })
 		}, "admin", nil, "/etc/kubernetes/gone.pem", 1},

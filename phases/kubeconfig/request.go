@@ -65,7 +65,7 @@ func (t *Task) examineRequest(ctx context.Context, u user) (crypto.Signer, phase
 	case len(problems) > 0:
 		return nil, phases.Missing, t.bad(u, problems[0])
 	case pair.Key == nil:
-		return nil, phases.Missing, t.bad(u, ErrNoKey)
+		return nil, phases.Missing, t.bad(u, errNoKey)
 	case data == nil:
 		return pair.Key, phases.Missing, nil
 	}

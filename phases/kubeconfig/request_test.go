@@ -46,7 +46,7 @@ func TestRequestsKeepFiles(t *testing.T) {
 		"NoFile":    {"the request is of a lost key", func(t *testing.T, task *Task) { remove(t, task, admin) }, "", errLostKey},
 		"NoKey": {"it logs in with a token", func(t *testing.T, task *Task) {
 			edit(t, task, admin, func(_ *api.Cluster, a *api.AuthInfo) { *a = api.AuthInfo{Token: "x"} })
-		}, "", ErrNoKey},
+		}, "", errNoKey},
 		"OtherKey": {"the key was replaced", func(t *testing.T, task *Task) {
 			putCA(t, task)
 			edit(t, task, admin, func(_ *api.Cluster, a *api.AuthInfo) { a.ClientKeyData = read(t, task, task.caKey()) })
@@ -91,7 +91,7 @@ func TestExternalCA(t *testing.T) {
 	remove(t, task, "/etc/kubernetes/kubelet.conf")
 	write(t, task, "/etc/kubernetes/super-admin.conf", nil)
 	list := Problems(t.Context(), task)
-	if len(list) != 3 || !errors.Is(errors.Join(list...), ErrNoCredentials) || !errors.Is(errors.Join(list...), certs.ErrExternalCA) {
+	if len(list) != 3 || !errors.Is(errors.Join(list...), errNoCredentials) || !errors.Is(errors.Join(list...), certs.ErrExternalCA) {
 		t.Errorf("problems: %v", list)
 	}
 	for _, p := range list {

@@ -120,7 +120,7 @@ func (t *Task) ports() []uint16 { return append([]uint16{t.Port}, t.OtherPorts..
 // Phases are those that set a program up, in order. They may run again at
 // any time; what is right is left alone.
 func Phases() []phases.Phase[Task] {
-	return []phases.Phase[Task]{PreflightPhase(), ConfigPhase(), ReloadPhase(), VerifyPhase()}
+	return []phases.Phase[Task]{PreflightPhase(), ConfigPhase(), reloadPhase(), VerifyPhase()}
 }
 
 // words are how users say something: to lb install, or to init and join.

@@ -162,12 +162,12 @@ func (b *OnNode) makeTasks(ctx context.Context, servers []lbfiles.Server) error 
 
 // haproxy and keepalived are the phases of the two programs.
 func haproxy() phases.Phase[OnNode] {
-	return withTasks(WholePhase(HAProxy, "balance between the API servers"),
+	return withTasks(wholePhase(HAProxy, "balance between the API servers"),
 		func(b *OnNode) *Task { return b.tasks[HAProxy] })
 }
 
 func keepalived() phases.Phase[OnNode] {
-	return withTasks(WholePhase(Keepalived, "hold the virtual address while this node can serve it"),
+	return withTasks(wholePhase(Keepalived, "hold the virtual address while this node can serve it"),
 		func(b *OnNode) *Task { return b.tasks[Keepalived] })
 }
 

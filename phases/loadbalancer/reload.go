@@ -11,10 +11,10 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
-// ReloadPhase makes the program run with its file: started if it did not
+// reloadPhase makes the program run with its file: started if it did not
 // run, reloaded without the end of a connection if it did, and started at
 // every boot.
-func ReloadPhase() phases.Phase[Task] {
+func reloadPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name:    "reload",
 		Title:   "start or reload without dropping connections",

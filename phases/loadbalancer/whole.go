@@ -6,10 +6,10 @@ import (
 	"github.com/hactl/hactl/phases"
 )
 
-// WholePhase is all of Phases as one, for a program on a control plane: it
+// wholePhase is all of Phases as one, for a program on a control plane: it
 // says "unchanged" where the program runs with its file, and else does what
 // is missing. A replacement that is not verified yet is verified first.
-func WholePhase(p Program, title string) phases.Phase[Task] {
+func wholePhase(p Program, title string) phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name:    string(p),
 		Title:   title,
@@ -36,7 +36,7 @@ func applyWhole(ctx context.Context, t *Task) error {
 	if err := preflight(ctx, t); err != nil {
 		return err
 	}
-	for _, p := range []phases.Phase[Task]{ConfigPhase(), ReloadPhase()} {
+	for _, p := range []phases.Phase[Task]{ConfigPhase(), reloadPhase()} {
 		state, err := p.Observe(ctx, t)
 		if err == nil && state != phases.Done {
 			err = p.Apply(ctx, t)

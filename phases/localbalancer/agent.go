@@ -84,7 +84,7 @@ func newServer(s Server) *server {
 // Run reads the list, keeps it up to date and forwards the connections that l accepts, until
 // ctx ends.
 func (a *Agent) Run(ctx context.Context, l net.Listener) error {
-	known, err := ReadList(ctx, a.Files)
+	known, err := readList(ctx, a.Files)
 	if err != nil {
 		a.warn("starting without a list: " + err.Error())
 	}

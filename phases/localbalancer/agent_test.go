@@ -313,7 +313,7 @@ func TestList(t *testing.T) {
 		if servers, err := ask(t.Context(), api); err == nil {
 			check(t, a.replace(t.Context(), servers))
 		}
-		known, err := ReadList(t.Context(), h)
+		known, err := readList(t.Context(), h)
 		check(t, err)
 		var got []string
 		for _, s := range known {
@@ -345,12 +345,12 @@ func TestDamagedList(t *testing.T) {
 	} {
 		h := hosttest.NewMemory()
 		check(t, h.WriteFile(t.Context(), ListFile, []byte(data), 0o644))
-		if servers, err := ReadList(t.Context(), h); err == nil {
+		if servers, err := readList(t.Context(), h); err == nil {
 			t.Errorf("%s: accepted as %v", name, servers)
 		}
 		a := &Agent{Files: h, Now: time.Now, Report: func(phases.Kind, string) {}}
 		check(t, a.replace(t.Context(), []netip.AddrPort{netip.MustParseAddrPort("10.0.0.11:6443")}))
-		if servers, err := ReadList(t.Context(), h); err != nil || !slices.ContainsFunc(servers, func(s Server) bool { return s.Address.Port() == 6443 }) {
+		if servers, err := readList(t.Context(), h); err != nil || !slices.ContainsFunc(servers, func(s Server) bool { return s.Address.Port() == 6443 }) {
 			t.Errorf("%s: %v, %v", name, servers, err)
 		}
 	}
@@ -380,7 +380,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	d.full = false
 	check(t, a.replace(t.Context(), servers))
-	if known, err := ReadList(t.Context(), d); len(known) != 1 || err != nil {
+	if known, err := readList(t.Context(), d); len(known) != 1 || err != nil {
 		t.Errorf("%v, %v", known, err)
 	}
 }

@@ -212,7 +212,7 @@ func Settings(unit []byte) (port uint16, registration string) {
 func Leaves(ctx context.Context, files host.Files, port uint16) bool {
 	unit, _ := nodefiles.ReadIfExists(ctx, files, unitFile)
 	now, _ := Settings(unit)
-	servers, _ := ReadList(ctx, files)
+	servers, _ := readList(ctx, files)
 	return port != 0 && port != now && slices.ContainsFunc(servers, func(s Server) bool { return s.Address.Port() == now })
 }
 
@@ -298,7 +298,7 @@ func startAgent(ctx context.Context, t *Task) error {
 		if err := kube.Probe(ctx, api, wait.Busy).Err; err != nil {
 			return false, err.Error(), nil
 		}
-		servers, err := ReadList(ctx, t.Host)
+		servers, err := readList(ctx, t.Host)
 		return len(servers) > 0, "it does not know the API servers yet", err
 	}})
 	return failed("the local balancer does not work", err, "see its log: journalctl -u "+Unit+" -n 50")

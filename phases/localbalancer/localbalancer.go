@@ -52,9 +52,9 @@ type list struct {
 	Servers []Server `json:"servers"`
 }
 
-// ReadList returns the API servers that the agent knows. It returns none if there is no
+// readList returns the API servers that the agent knows. It returns none if there is no
 // file yet.
-func ReadList(ctx context.Context, files host.Files) ([]Server, error) {
+func readList(ctx context.Context, files host.Files) ([]Server, error) {
 	data, err := nodefiles.ReadIfExists(ctx, files, ListFile)
 	if err != nil || data == nil {
 		return nil, err

@@ -54,7 +54,7 @@ func (t *Task) Read(ctx context.Context) (*State, error) {
 		return nil, err
 	}
 	s.Used = used == phases.Done
-	servers, err := ReadList(ctx, t.Host)
+	servers, err := readList(ctx, t.Host)
 	if err != nil {
 		return nil, err
 	}

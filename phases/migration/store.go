@@ -35,9 +35,9 @@ const (
 // front of it.
 type Store struct{ *etcd.Client }
 
-// IsKine reports whether a report of health is that of a kine, which has neither a member ID nor
+// isKine reports whether a report of health is that of a kine, which has neither a member ID nor
 // a leader.
-func IsKine(r etcd.Report) bool {
+func isKine(r etcd.Report) bool {
 	return r.ClusterID == 0 && len(r.Members) == 1 && r.Members[0].ID == 0 && r.Members[0].Name == "kine"
 }
 
@@ -48,7 +48,7 @@ var uid = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0
 // Namespace kube-system.
 func (s Store) Health(ctx context.Context) (etcd.Report, error) {
 	r, err := s.Client.Health(ctx)
-	if err != nil || !IsKine(r) {
+	if err != nil || !isKine(r) {
 		return r, err
 	}
 	answer, err := s.Keys().Get(ctx, registry+"namespaces/kube-system")
@@ -87,7 +87,7 @@ func (s Store) Snapshot(ctx context.Context, clientURL string, w io.Writer) erro
 	if err != nil {
 		return err
 	}
-	if !IsKine(r) {
+	if !isKine(r) {
 		return s.Client.Snapshot(ctx, clientURL, w)
 	}
 	db, err := database.NewScratch()
@@ -116,7 +116,7 @@ func (s Store) Copy(ctx context.Context, db *os.File) (sum database.Sum, err err
 		return sum, err
 	}
 	ttl := func(lease int64) (int64, error) { return lease, nil } // the ID of a lease of kine is its TTL
-	if !IsKine(r) {
+	if !isKine(r) {
 		ttl = func(lease int64) (int64, error) {
 			l, err := s.Keys().TimeToLive(ctx, clientv3.LeaseID(lease))
 			if err != nil {

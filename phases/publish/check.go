@@ -35,19 +35,19 @@ const (
 
 // The reasons why a certificate key cannot be used.
 var (
-	// ErrNotUploaded says that no certificates are in the cluster.
-	ErrNotUploaded = errors.New("no certificates are uploaded")
-	// ErrExpired says that the uploaded certificates have expired.
-	ErrExpired = errors.New("uploaded certificates expire after two hours")
-	// ErrSuperseded says that the key belongs to an earlier upload.
-	ErrSuperseded = errors.New("the key belongs to an earlier upload, which was replaced by a later one")
-	// ErrTampered says that the uploaded certificates are inconsistent or damaged.
-	ErrTampered = errors.New("the uploaded certificates were changed")
+	// errNotUploaded says that no certificates are in the cluster.
+	errNotUploaded = errors.New("no certificates are uploaded")
+	// errExpired says that the uploaded certificates have expired.
+	errExpired = errors.New("uploaded certificates expire after two hours")
+	// errSuperseded says that the key belongs to an earlier upload.
+	errSuperseded = errors.New("the key belongs to an earlier upload, which was replaced by a later one")
+	// errTampered says that the uploaded certificates are inconsistent or damaged.
+	errTampered = errors.New("the uploaded certificates were changed")
 )
 
 // CheckKey checks whether a node can join as a control plane with the key. It
-// changes nothing. The error is a *phases.Fault that wraps ErrNotUploaded,
-// ErrExpired, ErrSuperseded, certs.ErrWrongKey, ErrTampered or a
+// changes nothing. The error is a *phases.Fault that wraps errNotUploaded,
+// errExpired, errSuperseded, certs.ErrWrongKey, errTampered or a
 // *certs.CertificateKeyError, or an error of the API. Uploads by kubeadm do not
 // record earlier keys; a key that does not fit them gives certs.ErrWrongKey.
 func CheckKey(ctx context.Context, api kube.API, key config.Secret, now time.Time) error {
@@ -67,7 +67,7 @@ func openShared(ctx context.Context, api kube.API, limit time.Duration, text con
 		return nil, err
 	}
 	if end, err := time.Parse(time.RFC3339, s.Annotations[templates.ExpiresAnnotation]); err == nil && now.After(end) {
-		return nil, badKey(fmt.Sprintf("the uploaded certificates expired at %s", end.UTC().Format(time.RFC3339)), ErrExpired)
+		return nil, badKey(fmt.Sprintf("the uploaded certificates expired at %s", end.UTC().Format(time.RFC3339)), errExpired)
 	}
 	files := map[string][]byte{}
 	var closed []string
@@ -94,13 +94,13 @@ func findShared(ctx context.Context, api kube.API, limit time.Duration) (*corev1
 	err := kube.Retry(ctx, api, limit, "Secret kube-system/"+s.Name, func(ctx context.Context) error {
 		err := api.Get(ctx, s)
 		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
-			return ErrNotUploaded
+			return errNotUploaded
 		}
 		return err
 	})
 	switch {
-	case errors.Is(err, ErrNotUploaded), err == nil && len(s.Data) == 0:
-		return nil, badKey("the cluster has no uploaded certificates: they expired, which takes two hours, or were never uploaded", ErrNotUploaded)
+	case errors.Is(err, errNotUploaded), err == nil && len(s.Data) == 0:
+		return nil, badKey("the cluster has no uploaded certificates: they expired, which takes two hours, or were never uploaded", errNotUploaded)
 	case err != nil:
 		return nil, explainReader(err)
 	}
@@ -117,7 +117,7 @@ func notOpened(s *corev1.Secret, fingerprint string, closed []string) error {
 	case current == "":
 		return badKey("the certificate key does not open the uploaded certificates: it is wrong, or belongs to an earlier upload", certs.ErrWrongKey)
 	case slices.Contains(earlier, fingerprint):
-		return badKey("the certificate key belongs to an earlier upload; the certificates were uploaded again with a different key", ErrSuperseded,
+		return badKey("the certificate key belongs to an earlier upload; the certificates were uploaded again with a different key", errSuperseded,
 			"use the key that the newest upload printed")
 	}
 	return badKey("the certificate key is wrong", certs.ErrWrongKey,
@@ -141,7 +141,7 @@ func badKey(what string, why error, fixes ...string) error {
 
 func tampered(format string, args ...any) error {
 	return &phases.Fault{
-		What: "the uploaded certificates cannot be trusted", Why: fmt.Errorf("%w: "+format, append([]any{ErrTampered}, args...)...),
+		What: "the uploaded certificates cannot be trusted", Why: fmt.Errorf("%w: "+format, append([]any{errTampered}, args...)...),
 		Fixes: []string{"find out who changed the Secret", uploadAgain, takeKey},
 		Exit:  phases.CodeUnsafe,
 	}
@@ -171,7 +171,7 @@ func CheckShared(ctx context.Context, api kube.API, limit time.Duration, key con
 			"someone who has a token may pass for the cluster: check where the endpoint leads",
 			"if the cluster has another CA now, on a control-plane node: hactl token rotate --shared --shared-secret-file FILE")
 	}
-	for _, known := range []error{ErrNotUploaded, ErrExpired, ErrSuperseded, certs.ErrWrongKey} {
+	for _, known := range []error{errNotUploaded, errExpired, errSuperseded, certs.ErrWrongKey} {
 		if errors.Is(err, known) {
 			return nil, phases.CodeFailed.Fault("the shared secret does not open the certificates in the cluster",
 				errors.New("they were deleted, or uploaded again with another key, such as by hactl token create --control-plane"),

@@ -164,7 +164,7 @@ func TestDownload(t *testing.T) {
 	if err := task.Host.Remove(t.Context(), "/etc/kubernetes/pki/sa.key"); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := run(t, task, DownloadPhase()); !errors.Is(err, ErrNotUploaded) {
+	if _, _, err := run(t, task, DownloadPhase()); !errors.Is(err, errNotUploaded) {
 		t.Errorf("with a missing file: %v", err)
 	}
 }
@@ -277,36 +277,36 @@ func TestDownloadRefused(t *testing.T) {
 	}{
 		"BitFlipped": {"one bit of one entry", func(t *testing.T, task *Task) {
 			alter(t, task, func(_ map[string][]byte, s *corev1.Secret) { s.Data["sa.key"][40] ^= 1 })
-		}, ErrTampered, phases.CodeUnsafe},
+		}, errTampered, phases.CodeUnsafe},
 		"BitFlippedAfterKubeadm": {"there is no fingerprint, but the other entries open", func(t *testing.T, task *Task) {
 			alter(t, task, func(_ map[string][]byte, s *corev1.Secret) {
 				s.Annotations, s.Data["sa.key"][40] = nil, s.Data["sa.key"][40]^1
 			})
-		}, ErrTampered, phases.CodeUnsafe},
+		}, errTampered, phases.CodeUnsafe},
 		"Cut": {"an entry is cut short", func(t *testing.T, task *Task) {
 			alter(t, task, func(_ map[string][]byte, s *corev1.Secret) { s.Data["sa.key"] = s.Data["sa.key"][:5] })
-		}, ErrTampered, phases.CodeUnsafe},
-		"SwappedKeys":   {"two keys changed places", swap("ca.key", "etcd-ca.key"), ErrTampered, phases.CodeUnsafe},
-		"SwappedCerts":  {"two certificates changed places", swap("ca.crt", "front-proxy-ca.crt"), ErrTampered, phases.CodeUnsafe},
-		"SwappedSealed": {"an entry was copied over another", swap("sa.pub", "sa.key"), ErrTampered, phases.CodeUnsafe},
+		}, errTampered, phases.CodeUnsafe},
+		"SwappedKeys":   {"two keys changed places", swap("ca.key", "etcd-ca.key"), errTampered, phases.CodeUnsafe},
+		"SwappedCerts":  {"two certificates changed places", swap("ca.crt", "front-proxy-ca.crt"), errTampered, phases.CodeUnsafe},
+		"SwappedSealed": {"an entry was copied over another", swap("sa.pub", "sa.key"), errTampered, phases.CodeUnsafe},
 		"SwappedPairs": {"two whole pairs changed places", func(t *testing.T, task *Task) {
 			swap("etcd-ca.crt", "front-proxy-ca.crt")(t, task)
 			swap("etcd-ca.key", "front-proxy-ca.key")(t, task)
-		}, ErrTampered, phases.CodeUnsafe},
+		}, errTampered, phases.CodeUnsafe},
 		"OtherAccountKey": {"the pair is not one", func(t *testing.T, task *Task) {
 			alter(t, task, func(plain map[string][]byte, _ *corev1.Secret) { _, plain["sa.key"], _ = pki(t, "x") })
-		}, ErrTampered, phases.CodeUnsafe},
+		}, errTampered, phases.CodeUnsafe},
 		"OtherCA": {"the pair is whole, but of another cluster", func(t *testing.T, task *Task) {
 			alter(t, task, func(plain map[string][]byte, _ *corev1.Secret) {
 				plain["ca.crt"], plain["ca.key"], _ = pki(t, "kubernetes")
 			})
-		}, ErrTampered, phases.CodeUnsafe},
+		}, errTampered, phases.CodeUnsafe},
 		"Missing": {"an entry is gone", func(t *testing.T, task *Task) {
 			alter(t, task, func(plain map[string][]byte, _ *corev1.Secret) { delete(plain, "etcd-ca.key") })
-		}, ErrTampered, phases.CodeUnsafe},
+		}, errTampered, phases.CodeUnsafe},
 		"Emptied": {"an entry is empty that must not be", func(t *testing.T, task *Task) {
 			alter(t, task, func(plain map[string][]byte, _ *corev1.Secret) { plain["sa.key"] = nil })
-		}, ErrTampered, phases.CodeUnsafe},
+		}, errTampered, phases.CodeUnsafe},
 		"Foreign": {"the node has the CA of another cluster", func(t *testing.T, task *Task) {
 			cert, _, _ := pki(t, "kubernetes")
 			write(t, task, "/etc/kubernetes/pki/ca.crt", string(cert))
@@ -358,24 +358,24 @@ func TestCheckKey(t *testing.T) {
 			if err := task.API.Delete(t.Context(), secret(templates.CertsSecret)); err != nil {
 				t.Fatal(err)
 			}
-		}, testKey, ErrNotUploaded, "no uploaded certificates"},
+		}, testKey, errNotUploaded, "no uploaded certificates"},
 		"NeverUploaded": {"not even the right to read it is there", func(t *testing.T, task *Task) {
 			api := kubetest.NewMemory()
 			api.Intercept(func(kube.Verb, runtime.Object) error {
 				return apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, templates.CertsSecret, errors.New("no"))
 			})
 			task.API = api
-		}, testKey, ErrNotUploaded, "no uploaded certificates"},
+		}, testKey, errNotUploaded, "no uploaded certificates"},
 		"Expired": {"nobody cleaned up yet", func(_ *testing.T, task *Task) {
 			task.Now = func() time.Time { return clock.Add(lifetime + time.Second) }
-		}, testKey, ErrExpired, "expired at 2026-11-21T14:00:00Z"},
+		}, testKey, errExpired, "expired at 2026-11-21T14:00:00Z"},
 		"Wrong":      {"a key of nowhere", func(*testing.T, *Task) {}, otherKey, certs.ErrWrongKey, "is wrong"},
-		"Superseded": {"the certificates were uploaded again", again(otherKey), testKey, ErrSuperseded, "earlier upload"},
+		"Superseded": {"the certificates were uploaded again", again(otherKey), testKey, errSuperseded, "earlier upload"},
 		"Renewed":    {"the new key", again(otherKey), otherKey, nil, ""},
 		"Twice": {"and once more", func(t *testing.T, task *Task) {
 			again(otherKey)(t, task)
 			again(config.Secret(certs.NewCertificateKey()))(t, task)
-		}, testKey, ErrSuperseded, "earlier upload"},
+		}, testKey, errSuperseded, "earlier upload"},
 		"Kubeadm": {"kubeadm leaves no fingerprint", func(t *testing.T, task *Task) {
 			alter(t, task, func(_ map[string][]byte, s *corev1.Secret) { s.Annotations = nil })
 		}, otherKey, certs.ErrWrongKey, "wrong, or belongs to an earlier upload"},
@@ -388,7 +388,7 @@ func TestCheckKey(t *testing.T) {
 					s.Data[name][20] ^= 1
 				}
 			})
-		}, testKey, ErrTampered, "cannot be trusted"},
+		}, testKey, errTampered, "cannot be trusted"},
 	}
 	said := map[string]string{}
 	for name, c := range cases {

@@ -19,7 +19,7 @@ func authorities() []keypair.Files {
 	}
 }
 
-// verify returns a fault that wraps ErrTampered unless the files are complete, belong
+// verify returns a fault that wraps errTampered unless the files are complete, belong
 // together, and belong to the cluster.
 func (t *Task) verify(files map[string][]byte) error {
 	for _, f := range templates.SharedFiles(t.Cluster) {

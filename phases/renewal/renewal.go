@@ -160,7 +160,7 @@ func RestartPhases() []phases.Phase[Task] {
 	return []phases.Phase[Task]{
 		{Name: "restart", Title: "restart what reads its certificate only once", Skip: (*Task).nothingToRestart, Observe: observeRestart, Apply: applyRestart},
 		workerKubeletPhase(),
-		QuorumPhase(),
+		quorumPhase(),
 	}
 }
 

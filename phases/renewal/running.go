@@ -194,9 +194,9 @@ func (t *Task) Down() string {
 	return ""
 }
 
-// QuorumPhase waits until etcd has a quorum, or until it is certain that other control
+// quorumPhase waits until etcd has a quorum, or until it is certain that other control
 // planes must be renewed first.
-func QuorumPhase() phases.Phase[Task] {
+func quorumPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "wait-etcd", Title: "wait for a quorum of etcd", Skip: (*Task).Down,
 		Apply: func(ctx context.Context, t *Task) error {

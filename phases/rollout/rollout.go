@@ -65,8 +65,8 @@ func (r *Rollout) Current() string {
 	return r.ID
 }
 
-// ID returns what identifies a configuration.
-func ID(c *config.Cluster) (string, error) {
+// idOf returns what identifies a configuration.
+func idOf(c *config.Cluster) (string, error) {
 	list, err := settings(c)
 	sum := sha256.New()
 	for _, name := range slices.Sorted(maps.Keys(list)) {
@@ -176,7 +176,7 @@ func RecordPhase() phases.Phase[Task] {
 			if err != nil {
 				return phases.Missing, err
 			}
-			id, err := ID(t.To)
+			id, err := idOf(t.To)
 			return phases.DoneIf(now.ID == id && (!t.Forget || now.Server == ""), err)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
@@ -212,7 +212,7 @@ func StoredPhase() phases.Phase[Task] {
 			if err != nil || len(now.Begun) == 0 || t.To == nil {
 				return phases.DoneIf(err == nil && !slices.Contains(now.Begun, t.Node), err)
 			}
-			id, err := ID(t.To)
+			id, err := idOf(t.To)
 			return phases.DoneIf(id != now.ID && !slices.Contains(now.Begun, t.Node), err)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
@@ -235,7 +235,7 @@ func StoredPhase() phases.Phase[Task] {
 
 // store makes r that of a cluster which has the configuration of this node.
 func (t *Task) store(ctx context.Context, r *Rollout) error {
-	id, err := ID(cmp.Or(t.To, t.Config))
+	id, err := idOf(cmp.Or(t.To, t.Config))
 	if err != nil {
 		return err
 	}
@@ -244,7 +244,7 @@ func (t *Task) store(ctx context.Context, r *Rollout) error {
 		return err
 	}
 	if before != nil && id != r.ID {
-		earlier, err := ID(before)
+		earlier, err := idOf(before)
 		if err != nil {
 			return err
 		}
@@ -287,7 +287,7 @@ func (t *Task) next(ctx context.Context) (*Rollout, error) {
 	case t.Server != "" && t.Server != now.Server:
 		r.Server, r.Older = t.Server, slices.DeleteFunc(now.Servers(), func(url string) bool { return url == t.Server })
 	}
-	if r.ID, err = ID(t.To); err != nil {
+	if r.ID, err = idOf(t.To); err != nil {
 		return nil, err
 	}
 	if len(now.Begun) == 0 { // otherwise the cluster can have a part of that change
@@ -328,7 +328,7 @@ func (t *Task) got() (string, error) {
 	if t.To == nil || t.To == t.From {
 		return t.ID, nil
 	}
-	return ID(t.To)
+	return idOf(t.To)
 }
 
 // FollowedPhase notes on this node's Node object that it has the configuration.

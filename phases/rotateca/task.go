@@ -138,8 +138,8 @@ func (t *Task) isWorker() bool          { return t.Plane == nil && t.Member == n
 func (t *Task) stage() stage            { return stage(t.record.Stage) }
 func (t *Task) store() rotation.Store   { return rotation.Store{API: t.api, Limit: wait.Outage} }
 
-// StagePhases take a host to the cluster's stage.
-func StagePhases() []phases.Phase[Task] {
+// stagePhases take a host to the cluster's stage.
+func stagePhases() []phases.Phase[Task] {
 	return []phases.Phase[Task]{
 		{Name: "files", Title: "write the keys, certificates and kubeconfigs", Observe: observeFiles, Apply: writeFiles},
 		{Name: "restart", Title: "restart what reads them only at startup", Observe: observeRestarts, Apply: applyRestarts},
@@ -156,7 +156,7 @@ func Run(ctx context.Context, t *Task, o phases.Options) (*Result, error) {
 	}
 	for previous := stage(""); t.record != nil && t.stage() != previous && t.takesPart(); {
 		previous = t.stage()
-		list := StagePhases()
+		list := stagePhases()
 		if t.Plane != nil {
 			list = append(list, phases.Phase[Task]{Name: "cluster", Title: "prove the stage if all hosts have reached it", Apply: advance})
 		}

@@ -132,5 +132,5 @@ func ParseIDs(typed []config.Secret) ([]string, error) {
 }
 
 func tokenSecret(id string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: SecretName(id)}}
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: secretName(id)}}
 }

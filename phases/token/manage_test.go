@@ -45,7 +45,7 @@ func TestCreate(t *testing.T) {
 			}
 			task := &Creation{API: api, Tokens: defaulted(c.tokens...), Now: func() time.Time { return clock }}
 			err := phases.Run(t.Context(), []phases.Phase[Creation]{CreatePhase()}, task, phases.Options{})
-			live, _, listErr := List(t.Context(), api)
+			live, _, listErr := listTokens(t.Context(), api)
 			if listErr != nil {
 				t.Fatal(listErr)
 			}

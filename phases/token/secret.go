@@ -34,9 +34,9 @@ func ID(value config.Secret) string {
 	return id
 }
 
-// SecretName returns the name of the Secret in kube-system that keeps the
+// secretName returns the name of the Secret in kube-system that keeps the
 // token with this ID.
-func SecretName(id string) string { return util.BootstrapTokenSecretName(id) }
+func secretName(id string) string { return util.BootstrapTokenSecretName(id) }
 
 // Secret returns the Secret that keeps the token. Its TTL, if Expires is not
 // given, counts from now. The value must have the shape of a token (see
@@ -66,7 +66,7 @@ func Secret(t config.Token, now time.Time) *corev1.Secret {
 	}
 	return &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: SecretName(id)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: secretName(id)},
 		Type:       bootstrap.SecretTypeBootstrapToken,
 		Data:       data,
 	}
@@ -94,7 +94,7 @@ func Parse(s *corev1.Secret) (config.Token, error) {
 		return bad("its type is %q", s.Type)
 	}
 	id := string(s.Data[bootstrap.BootstrapTokenIDKey])
-	if s.Name != SecretName(id) {
+	if s.Name != secretName(id) {
 		return bad("its name does not belong to its %s", bootstrap.BootstrapTokenIDKey)
 	}
 	t := config.Token{
@@ -121,10 +121,10 @@ func Parse(s *corev1.Secret) (config.Token, error) {
 	return t, nil
 }
 
-// List returns the tokens of the cluster, sorted by ID; also those that have
+// listTokens returns the tokens of the cluster, sorted by ID; also those that have
 // expired and are not cleaned up yet. Secrets that only look like tokens are
 // returned in malformed, as errors.
-func List(ctx context.Context, api kube.API) (tokens []config.Token, malformed []error, err error) {
+func listTokens(ctx context.Context, api kube.API) (tokens []config.Token, malformed []error, err error) {
 	secrets := &corev1.SecretList{}
 	if err := api.List(ctx, secrets, metav1.NamespaceSystem, ""); err != nil {
 		return nil, nil, err
@@ -154,7 +154,7 @@ func Usable(ctx context.Context, api kube.API, made []config.Token, now time.Tim
 			return t.Value, nil
 		}
 	}
-	tokens, _, err := List(ctx, api)
+	tokens, _, err := listTokens(ctx, api)
 	if err != nil {
 		return "", err
 	}

@@ -110,7 +110,7 @@ func applyShare(ctx context.Context, t *Share) error {
 func (t *Share) live(ctx context.Context) (live *config.Token, earlier []config.Token, err error) {
 	var all []config.Token
 	err = kube.Retry(ctx, t.API, t.Limit, "bootstrap tokens", func(ctx context.Context) (err error) {
-		all, _, err = List(ctx, t.API)
+		all, _, err = listTokens(ctx, t.API)
 		return err
 	})
 	for _, one := range all {

@@ -38,7 +38,7 @@ func TestShare(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		tokens, _, err := List(t.Context(), api)
+		tokens, _, err := listTokens(t.Context(), api)
 		if err != nil || len(tokens) != 2 || !slices.ContainsFunc(tokens, func(l config.Token) bool { return l.Value == value }) {
 			t.Errorf("the tokens are %v, %v", tokens, err)
 		}

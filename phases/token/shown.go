@@ -95,7 +95,7 @@ type Listed struct {
 // NewList returns the tokens of the cluster, and what is wrong with Secrets
 // that are not tokens though they should be.
 func NewList(ctx context.Context, api kube.API, now time.Time) (l *Listed, malformed []error, err error) {
-	tokens, malformed, err := List(ctx, api)
+	tokens, malformed, err := listTokens(ctx, api)
 	if err != nil {
 		return nil, nil, err
 	}

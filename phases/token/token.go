@@ -217,7 +217,7 @@ func (t *Task) adopt(ctx context.Context) ([]wanted, error) {
 func (t *Task) live(ctx context.Context) ([]config.Token, error) {
 	var live []config.Token
 	err := kube.Retry(ctx, t.API, t.Limit, "bootstrap tokens", func(ctx context.Context) (err error) {
-		live, _, err = List(ctx, t.API)
+		live, _, err = listTokens(ctx, t.API)
 		return err
 	})
 	return live, err

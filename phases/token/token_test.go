@@ -87,7 +87,7 @@ func try(t *testing.T, task *Task) (kind phases.Kind, told string, err error) {
 
 func list(t *testing.T, task *Task) []config.Token {
 	t.Helper()
-	tokens, malformed, err := List(t.Context(), task.API)
+	tokens, malformed, err := listTokens(t.Context(), task.API)
 	if err != nil || len(malformed) > 0 {
 		t.Fatal(err, malformed)
 	}
@@ -126,7 +126,7 @@ func TestGeneratedToken(t *testing.T) {
 	if strings.Contains(told, value.Reveal()) {
 		t.Error("the token stands in an event")
 	}
-	live := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: SecretName(ID(value))}}
+	live := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: secretName(ID(value))}}
 	if err := task.API.Get(t.Context(), live); err != nil {
 		t.Fatal(err)
 	}
@@ -380,7 +380,7 @@ func TestListLeavesOutWhatIsNoToken(t *testing.T) {
 	if err := kube.PutAll(t.Context(), api, 0, broken, other, good); err != nil {
 		t.Fatal(err)
 	}
-	tokens, malformed, err := List(t.Context(), api)
+	tokens, malformed, err := listTokens(t.Context(), api)
 	if err != nil || len(tokens) != 1 || len(malformed) != 1 || ID(tokens[0].Value) != "zzzzzz" {
 		t.Errorf("got %v, %v, %v; want one of each", tokens, malformed, err)
 	}

@@ -21,12 +21,12 @@ type Values map[string]string
 // its own.
 var place = regexp.MustCompile(`(?m)^([ \t]*)\{\{(\w+)\}\}\n|\{\{(\w+)\}\}`)
 
-// Fill replaces each {{Name}} with its value. The value of a name on a line of its
+// fill replaces each {{Name}} with its value. The value of a name on a line of its
 // own can have any number of lines: each gets the indentation of the name, and an
-// empty value removes the line. Names in values are not replaced. Fill returns an
+// empty value removes the line. Names in values are not replaced. fill returns an
 // error for a name without a value, for a value without a name in the text, and for
 // a value with a control character: inside a line, a line break is one too.
-func Fill(text string, values Values) (string, error) {
+func fill(text string, values Values) (string, error) {
 	unused := maps.Clone(values)
 	var wrong []error
 	value := func(name, allowed string) string {
@@ -79,7 +79,7 @@ func File(files embed.FS, name string, values Values) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	filled, err := Fill(string(text), values)
+	filled, err := fill(string(text), values)
 	if err != nil {
 		return "", fmt.Errorf("template %s: %w", name, err)
 	}

@@ -50,7 +50,7 @@ func TestFill(t *testing.T) {
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
-			got, err := Fill(tc.text, tc.values)
+			got, err := fill(tc.text, tc.values)
 			if (err != nil) != tc.fails {
 				t.Fatalf("%s: error %v", tc.reason, err)
 			}
@@ -65,10 +65,10 @@ func TestFill(t *testing.T) {
 // reader of the file.
 func TestFillRefuses(t *testing.T) {
 	for _, hostile := range []string{"a\nb", "a\rb", "a\x00b", "a\x1b[2Jb", "a\x7fb", "a\u0085b"} {
-		if got, err := Fill("bind {{X}}\n", Values{"X": hostile}); err == nil {
+		if got, err := fill("bind {{X}}\n", Values{"X": hostile}); err == nil {
 			t.Errorf("inside a line, %q became %q", hostile, got)
 		}
-		if got, err := Fill("  {{X}}\n", Values{"X": hostile}); (err == nil) != (hostile == "a\nb") {
+		if got, err := fill("  {{X}}\n", Values{"X": hostile}); (err == nil) != (hostile == "a\nb") {
 			t.Errorf("on lines of its own, %q became %q, %v", hostile, got, err)
 		}
 	}

@@ -271,13 +271,13 @@ func anyIPv6(servers []Server) bool {
 // signed renders an embedded file with its checksum.
 func signed(name string, values form.Values) ([]byte, error) {
 	body, err := form.File(files, name, values)
-	return Sign([]byte(body)), err
+	return sign([]byte(body)), err
 }
 
 const mark = "# Written by hactl lb; checksum "
 
-// Sign adds the line with the checksum, which OriginOf reads, before the body.
-func Sign(body []byte) []byte {
+// sign adds the line with the checksum, which OriginOf reads, before the body.
+func sign(body []byte) []byte {
 	return fmt.Appendf(nil, "%s%x\n%s", mark, sha256.Sum256(body), body)
 }
 
@@ -303,7 +303,7 @@ func OriginOf(file []byte) Origin {
 	switch {
 	case !bytes.HasPrefix(first, []byte(mark)):
 		return Foreign
-	case bytes.Equal(Sign(body), file):
+	case bytes.Equal(sign(body), file):
 		return Own
 	}
 	return Edited

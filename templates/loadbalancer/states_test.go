@@ -39,7 +39,7 @@ func TestOutdatedLines(t *testing.T) {
 		"haproxy-tcp.cfg": {"status 200,401,403", "rstatus ^(200|401|403)"},
 	} {
 		_, body, _ := strings.Cut(string(testdata(t, name)), "\n")
-		if earlier := strings.Replace(body, change[0], change[1], 1); !Outdated(Sign([]byte(earlier))) {
+		if earlier := strings.Replace(body, change[0], change[1], 1); !Outdated(sign([]byte(earlier))) {
 			t.Errorf("%s with %s is not outdated", name, change[1])
 		}
 	}
@@ -47,7 +47,7 @@ func TestOutdatedLines(t *testing.T) {
 
 func TestAFileThatWaitsForThreeTimeoutsIsOutdated(t *testing.T) {
 	_, body, _ := strings.Cut(string(testdata(t, "keepalived.conf")), "\n")
-	if earlier := strings.ReplaceAll(body, "chk_silence", "chk_other"); !Outdated(Sign([]byte(earlier))) {
+	if earlier := strings.ReplaceAll(body, "chk_silence", "chk_other"); !Outdated(sign([]byte(earlier))) {
 		t.Error("it would stay")
 	}
 }

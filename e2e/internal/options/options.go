@@ -93,8 +93,8 @@ func Rows() ([]Row, error) {
 	return rows, nil
 }
 
-// Uncovered returns the valid pairs that no row has.
-func Uncovered(rows []Row) (pairs []Row) {
+// uncovered returns the valid pairs that no row has.
+func uncovered(rows []Row) (pairs []Row) {
 	for i, first := range columns {
 		for _, second := range columns[i+1:] {
 			for _, a := range values[first] {
@@ -110,9 +110,9 @@ func Uncovered(rows []Row) (pairs []Row) {
 	return pairs
 }
 
-// Complete adds rows until all pairs are covered, each time the one that covers the most.
-func Complete(rows []Row) []Row {
-	for left := Uncovered(rows); len(left) > 0; left = Uncovered(rows) {
+// complete adds rows until all pairs are covered, each time the one that covers the most.
+func complete(rows []Row) []Row {
+	for left := uncovered(rows); len(left) > 0; left = uncovered(rows) {
 		covers := func(r Row) (n int) {
 			for _, pair := range left {
 				if r.has(pair) {

@@ -19,8 +19,8 @@ func TestTheTableHasEveryPair(t *testing.T) {
 			t.Errorf("no cluster is like this: %s", row)
 		}
 	}
-	if lacking := Uncovered(rows); len(lacking) > 0 {
-		t.Errorf("no row has %q; add these rows to table.txt: %q", lacking, Complete(rows)[len(rows):])
+	if lacking := uncovered(rows); len(lacking) > 0 {
+		t.Errorf("no row has %q; add these rows to table.txt: %q", lacking, complete(rows)[len(rows):])
 	}
 }
 
@@ -29,8 +29,8 @@ func TestCompleteCoversWhatARemovedRowHad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if fewer := rows[1:]; len(Uncovered(fewer)) == 0 || len(Uncovered(Complete(fewer))) > 0 {
-		t.Errorf("without the first row, %q are missing; afterwards %q", Uncovered(fewer), Uncovered(Complete(fewer)))
+	if fewer := rows[1:]; len(uncovered(fewer)) == 0 || len(uncovered(complete(fewer))) > 0 {
+		t.Errorf("without the first row, %q are missing; afterwards %q", uncovered(fewer), uncovered(complete(fewer)))
 	}
 }
 

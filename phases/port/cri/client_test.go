@@ -87,10 +87,10 @@ func TestDialReasons(t *testing.T) {
 		reason    string
 		err, want error
 	}{
-		{"connected, then broken", nil, ErrLost},
+		{"connected, then broken", nil, errLost},
 		{"not root", &fs.PathError{Err: fs.ErrPermission}, ErrDenied},
 		{"the queue of the socket is full", os.ErrDeadlineExceeded, ErrNoAnswer},
-		{"anything else", errors.New("strange"), ErrLost},
+		{"anything else", errors.New("strange"), errLost},
 	} {
 		if got := dialReason(tt.err); got != tt.want {
 			t.Errorf("dialReason(%v) = %v, want %v: %s", tt.err, got, tt.want, tt.reason)

@@ -29,13 +29,13 @@ var (
 	ErrNoCRI = errors.New("the runtime answers, but its CRI v1 service is not enabled")
 	// ErrDenied means that the user may not use the socket.
 	ErrDenied = fmt.Errorf("the socket cannot be used: %w", fs.ErrPermission)
-	// ErrLost means that the connection broke before or during a call.
-	ErrLost = errors.New("the connection to the runtime broke")
+	// errLost means that the connection broke before or during a call.
+	errLost = errors.New("the connection to the runtime broke")
 )
 
 // SocketError reports that a runtime cannot be reached through its socket. It
 // wraps one of ErrNoSocket, ErrRefused, ErrNoAnswer, ErrNoCRI, ErrDenied and
-// ErrLost.
+// errLost.
 type SocketError struct {
 	Socket string // with its scheme
 	Reason error  // one of the reasons above
@@ -45,7 +45,7 @@ type SocketError struct {
 // Error returns the socket and the reason.
 func (e *SocketError) Error() string {
 	s := e.Socket + ": " + e.Reason.Error()
-	if e.Err != nil && errors.Is(e.Reason, ErrLost) {
+	if e.Err != nil && errors.Is(e.Reason, errLost) {
 		s += ": " + e.Err.Error()
 	}
 	return s
@@ -155,7 +155,7 @@ func dialReason(err error) error {
 	var timeout net.Error
 	switch {
 	case err == nil:
-		return ErrLost
+		return errLost
 	case errors.Is(err, fs.ErrNotExist):
 		return ErrNoSocket
 	case errors.Is(err, fs.ErrPermission):
@@ -165,6 +165,6 @@ func dialReason(err error) error {
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return ErrNoAnswer
 	default:
-		return ErrLost
+		return errLost
 	}
 }

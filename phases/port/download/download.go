@@ -127,7 +127,7 @@ func (s *Source) fixes(name string, err error) []string {
 		return []string{"check that this version is released: --kubernetes-version"}
 	case missing:
 		return []string{"copy https://" + name + " to that place", "list all files of a mirror: hactl node prepare --print-urls"}
-	case errors.Is(err, ErrTooLarge), s.local():
+	case errors.Is(err, errTooLarge), s.local():
 		return []string{"check that it is a readable copy of https://" + name}
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return []string{
@@ -144,8 +144,8 @@ func (s *Source) fixes(name string, err error) []string {
 	}
 }
 
-// ErrTooLarge reports a file beyond the limit of its request.
-var ErrTooLarge = errors.New("the file is too large")
+// errTooLarge reports a file beyond the limit of its request.
+var errTooLarge = errors.New("the file is too large")
 
 // transfer counts what has arrived of one file, over all attempts.
 type transfer struct {
@@ -158,7 +158,7 @@ type transfer struct {
 
 func (t *transfer) Write(p []byte) (n int, _ error) {
 	if max(t.total, t.done+int64(len(p))) > t.Limit {
-		return 0, fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, t.Limit)
+		return 0, fmt.Errorf("%w: the limit is %d bytes", errTooLarge, t.Limit)
 	}
 	n, t.writeErr = t.to.Write(p)
 	t.done += int64(n)

@@ -128,7 +128,7 @@ func TestLimit(t *testing.T) {
 		if got, err := s.Text(t.Context(), "example.test/file", int64(len(content))); got != content || err != nil {
 			t.Errorf("mirror %q, at the limit: %q, %v", mirror, got, err)
 		}
-		if _, err := s.Text(t.Context(), "example.test/file", int64(len(content)-1)); !errors.Is(err, ErrTooLarge) {
+		if _, err := s.Text(t.Context(), "example.test/file", int64(len(content)-1)); !errors.Is(err, errTooLarge) {
 			t.Errorf("mirror %q, beyond the limit: %v", mirror, err)
 		}
 		if _, err := s.Text(t.Context(), "example.test/other", 1); mirror != "" && !errors.Is(err, fs.ErrNotExist) {

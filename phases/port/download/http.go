@@ -85,7 +85,7 @@ func temporary(err error) bool {
 	if status, is := errors.AsType[statusError](err); is {
 		return status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
 	}
-	return !untrusted(err) && !errors.Is(err, ErrTooLarge) && !errors.Is(err, errDowngrade)
+	return !untrusted(err) && !errors.Is(err, errTooLarge) && !errors.Is(err, errDowngrade)
 }
 
 // fetch repeats a request for as long as that gets the transfer further.

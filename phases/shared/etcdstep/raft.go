@@ -35,9 +35,9 @@ type Log interface {
 // JSON (etcd v3.6, etcdserver/api/membership/storev2.go).
 var clusterVersion = regexp.MustCompile(`"Path":"/0/version"[^{}]*"Value":"([0-9.]+)"`)
 
-// HasSnapshot reports whether the latest raft snapshot of this node's member dates from a time
+// hasSnapshot reports whether the latest raft snapshot of this node's member dates from a time
 // when all members had the minor version of tag. It then replays no entry of an earlier one.
-func HasSnapshot(ctx context.Context, files host.Files, flags membership.Flags, tag string) (bool, error) {
+func hasSnapshot(ctx context.Context, files host.Files, flags membership.Flags, tag string) (bool, error) {
 	latest, err := latestSnapshot(ctx, files, flags)
 	if err != nil || latest == "" {
 		return false, err
@@ -64,9 +64,9 @@ func latestSnapshot(ctx context.Context, files host.Files, flags membership.Flag
 	return path.Join(dir, slices.Max(names)), nil // TERM-INDEX.snap
 }
 
-// ForceSnapshot appends to the log until HasSnapshot is true.
+// ForceSnapshot appends to the log until hasSnapshot is true.
 func ForceSnapshot(ctx context.Context, files host.Files, flags membership.Flags, tag string, log Log) error {
-	return appendUntil(ctx, flags, tag, log, func() (bool, error) { return HasSnapshot(ctx, files, flags, tag) })
+	return appendUntil(ctx, flags, tag, log, func() (bool, error) { return hasSnapshot(ctx, files, flags, tag) })
 }
 
 // ForceNewSnapshot appends to the log until the member writes a raft snapshot, so that it replays

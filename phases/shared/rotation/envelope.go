@@ -24,8 +24,8 @@ type Envelope struct {
 	Data  []byte            `json:"data"`
 }
 
-// ErrNotAddressed means that the keys of this node do not open an Envelope.
-var ErrNotAddressed = errors.New("the new keys were not sealed for this control plane")
+// errNotAddressed means that the keys of this node do not open an Envelope.
+var errNotAddressed = errors.New("the new keys were not sealed for this control plane")
 
 // label separates this use of the keys from all others.
 const label = "hactl rotation v1"
@@ -52,10 +52,10 @@ func (id Identity) Seal(plain []byte, recipients map[string]crypto.PublicKey) (*
 	return e, err
 }
 
-// Open returns what was sealed, or ErrNotAddressed.
+// Open returns what was sealed, or errNotAddressed.
 func (id Identity) Open(e *Envelope) ([]byte, error) {
 	if e == nil {
-		return nil, ErrNotAddressed
+		return nil, errNotAddressed
 	}
 	for _, wrapped := range e.Seeds { // a restored node may have another name
 		seed, err := unwrap(id.Serving, wrapped)
@@ -70,7 +70,7 @@ func (id Identity) Open(e *Envelope) ([]byte, error) {
 			return plain, nil
 		}
 	}
-	return nil, ErrNotAddressed
+	return nil, errNotAddressed
 }
 
 // SharedKey derives a key for certs.Seal that all control planes can compute.
@@ -119,5 +119,5 @@ func unwrap(key crypto.Signer, wrapped []byte) ([]byte, error) {
 		}
 		return hpke.Open(private, hpke.HKDFSHA256(), hpke.AES256GCM(), []byte(label), wrapped)
 	}
-	return nil, ErrNotAddressed
+	return nil, errNotAddressed
 }

@@ -58,8 +58,8 @@ type Record struct {
 	Keys *Envelope         `json:"keys,omitempty"`
 }
 
-// ErrMoved is the cause of a fault if another node has changed the stage or ended the rotation.
-var ErrMoved = errors.New("another control plane has changed its stage")
+// errMoved is the cause of a fault if another node has changed the stage or ended the rotation.
+var errMoved = errors.New("another control plane has changed its stage")
 
 // Store reads and changes the record. Each change refreshes the Record that it is given.
 type Store struct {
@@ -157,7 +157,7 @@ func (s Store) Begin(ctx context.Context, r *Record) error {
 	})
 }
 
-// Update applies change, possibly several times, to the stored record. It returns ErrMoved if
+// Update applies change, possibly several times, to the stored record. It returns errMoved if
 // that is no longer in the stage of r.
 func (s Store) Update(ctx context.Context, r *Record, change func(*Record)) error {
 	var changed *Record
@@ -182,5 +182,5 @@ func (r *Record) sameStage(other *Record) bool {
 }
 
 func moved() error {
-	return phases.CodeFailed.Fault("the rotation has moved on while this command ran", ErrMoved, "see what is next: hactl status")
+	return phases.CodeFailed.Fault("the rotation has moved on while this command ran", errMoved, "see what is next: hactl status")
 }

@@ -60,7 +60,7 @@ func TestOrderOfStages(t *testing.T) {
 		}
 		stale := *r
 		must(t, s.Acknowledge(ctx, r, "b"), s.Advance(ctx, r))
-		if err := s.Acknowledge(ctx, &stale, "a"); !errors.Is(err, ErrMoved) {
+		if err := s.Acknowledge(ctx, &stale, "a"); !errors.Is(err, errMoved) {
 			t.Errorf("an earlier stage is acknowledged: %v", err)
 		}
 		must(t, s.Acknowledge(ctx, r, "a"), s.Acknowledge(ctx, r, "b"))
@@ -89,7 +89,7 @@ func TestEnvelope(t *testing.T) {
 		}
 	}
 	for _, id := range []Identity{{other, account}, {b.Serving, other}} {
-		if _, err := id.Open(e); !errors.Is(err, ErrNotAddressed) {
+		if _, err := id.Open(e); !errors.Is(err, errNotAddressed) {
 			t.Errorf("one of the two keys opens it: %v", err)
 		}
 	}

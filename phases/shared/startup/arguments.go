@@ -124,9 +124,9 @@ func same(a, b string) bool {
 	return canonical(a) == canonical(b)
 }
 
-// ReadsFile reports whether a flag names a file that must exist at the start:
+// readsFile reports whether a flag names a file that must exist at the start:
 // "audit-policy-file" and "encryption-provider-config", not "audit-log-path".
-func ReadsFile(flag string) bool {
+func readsFile(flag string) bool {
 	return strings.HasSuffix(flag, "file") || strings.HasSuffix(flag, "config") ||
 		slices.Contains([]string{"kubelet-certificate-authority", "kubelet-client-certificate", "kubelet-client-key"}, flag)
 }
@@ -137,7 +137,7 @@ func (n *Node) read(pod *corev1.Pod) []flag {
 	plain := flags(n.plain(pod.Name))
 	return slices.DeleteFunc(flags(pod), func(f flag) bool {
 		own := slices.ContainsFunc(plain, func(p flag) bool { return p.value == f.value })
-		return own || !ReadsFile(f.name) || !path.IsAbs(f.value)
+		return own || !readsFile(f.name) || !path.IsAbs(f.value)
 	})
 }
 

@@ -19,7 +19,7 @@ import (
 // members all answer costs no question.
 func addWitnesses(ctx context.Context, f *fleet.Fleet, s *spec.Spec, state *view.State) {
 	var doubted []string
-	for _, m := range Picture(s, state).Members {
+	for _, m := range picture(s, state).Members {
 		if m.State != survival.Up && state.Hosts[m.Host] != nil {
 			doubted = append(doubted, m.Host)
 		}
@@ -41,8 +41,8 @@ func addWitnesses(ctx context.Context, f *fleet.Fleet, s *spec.Spec, state *view
 	state.Witnesses = reports
 }
 
-// Picture returns what the API depends on.
-func Picture(s *spec.Spec, state *view.State) survival.Picture {
+// picture returns what the API depends on.
+func picture(s *spec.Spec, state *view.State) survival.Picture {
 	return verify.Picture(view.New(s, state, view.Maintain, view.Consent{}))
 }
 
@@ -50,7 +50,7 @@ func Picture(s *spec.Spec, state *view.State) survival.Picture {
 func (o *observer) judgeAPI() {
 	switch {
 	case o.state.Cluster != nil:
-		o.state.API = Picture(o.spec, &o.state).Now()
+		o.state.API = picture(o.spec, &o.state).Now()
 	case o.partial != nil:
 		o.state.API = o.partial.Picture().Now()
 	}
@@ -77,9 +77,9 @@ func (e *Examination) Picture(ctx context.Context, f *fleet.Fleet) survival.Pict
 	}
 	if e.Status == nil {
 		p := e.Report.Picture()
-		p.Addresses = Picture(&running, state).Addresses
+		p.Addresses = picture(&running, state).Addresses
 		return p
 	}
 	addWitnesses(ctx, f, &running, state)
-	return Picture(&running, state)
+	return picture(&running, state)
 }
