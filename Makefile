@@ -3,7 +3,7 @@
 # make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build install uninstall demo-shell demo-down linux dist vulncheck compat test verify unit check lint as-root race root host e2e hurried soak release-check fuzz demo picture bench bench-limits chaos golden help
+.PHONY: build install uninstall demo-shell demo-down linux dist vulncheck compat test verify unit check lint deadcode as-root race root host e2e hurried soak release-check fuzz demo picture bench bench-limits chaos golden help
 .NOTPARALLEL:
 
 ifeq ($(shell id -u),0)
@@ -121,7 +121,7 @@ verify:
 unit:
 	@$(QUICK) $(GO) test $(if $(FULL),-count=1,-short) -vet=off -timeout 40m ./...
 
-check: root lint as-root ## what make test FULL=1 leaves: vet, staticcheck, tests as root, races in RACED; needs a C compiler
+check: root lint as-root ## what make test FULL=1 leaves: vet, staticcheck, dead code, tests as root, races in RACED; needs a C compiler
 
 linux:
 	@[ "$$(uname -s)" = Linux ] || \
@@ -137,10 +137,19 @@ compat: ## check that everything in the releases still works; needs no root
 		./internal/jobstatus ./internal/machinestate ./internal/nodeinfo ./internal/vxlanguard \
 		./phases/prepare ./phases/repair ./phases/rotateca ./phases/shared/drain
 
-lint:
+lint: deadcode
 	@echo "go.mod";      $(GO) mod tidy -diff
 	@echo "vet"; $(QUICK) $(GO) vet -tags $(ALL_TAGS) ./... && $(GO) vet -tags $(E2E_TAGS) ./e2e
 	@echo "staticcheck"; $(QUICK) $(TOOL) staticcheck -tags $(ALL_TAGS) ./...
+
+# The product must be reachable from its own programs: a test keeps none of it alive, and packages that only
+# tests import are not read. The exception is package manual, half of which writes docs/commands.md in a test.
+# It reads the code for Linux on any machine, because other systems have stubs in place of much of it.
+# The tool exits with 0 whatever it finds.
+PROGRAMS := ./cmd/... ./internal/release/options/generate
+deadcode:
+	@echo "deadcode"; tool=$$($(TOOL) -n deadcode) && found=$$(GOOS=linux "$$tool" -tags $(TAGS) $(PROGRAMS)) && \
+		! grep -vE '^$$|^cmd/[a-z]+/manual/' <<< "$$found"
 
 # The packages with tests that need root, ask for it, or may skip. Of package cmd, only some scripts ask.
 ROOTED = $(addprefix ./,$(filter-out cmd e2e,$(sort $(patsubst %/,%,$(dir \
