@@ -48,7 +48,7 @@ func Apply(ctx context.Context, in Input) (*Result, error) {
 func (in Input) apply() operation {
 	in.Named = in.Limit
 	return operation{
-		depth:  observe.Full,
+		asks:   observe.ApplyQuestions(),
 		plan:   func(s *view.State) (*step.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },
 		verify: in.converged,
 		annotate: func(_ context.Context, _ *fleet.Fleet, r *Result, s *health.Status) {

@@ -130,8 +130,8 @@ func (in Input) limited() ([]spec.Host, error) {
 
 // operation is what distinguishes the use cases that change something.
 type operation struct {
-	depth observe.Depth
-	plan  func(*view.State) (*step.Plan, error)
+	asks observe.Questions
+	plan func(*view.State) (*step.Plan, error)
 	// connected may end it before the lock is taken; it may be nil.
 	connected func(*fleet.Fleet) error
 	// observed reads what else the plan needs, and finished removes what that has left on the hosts. Both may be nil.
@@ -332,14 +332,14 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	var seen *observe.Examination
 	var err error
 	if op.diagnose {
-		state, seen, err = observe.Search(ctx, f, in.Spec, op.depth)
+		state, seen, err = observe.Search(ctx, f, in.Spec, op.asks)
 	} else {
-		state, err = observe.State(ctx, f, in.Spec, op.depth)
+		state, err = observe.State(ctx, f, in.Spec, op.asks)
 	}
 	if err != nil && (state == nil || ctx.Err() != nil) {
 		return nil, unreadError{err}
 	}
-	if err := observe.Sides(ctx, f, in.Spec, state, op.depth); err != nil {
+	if err := observe.Sides(ctx, f, in.Spec, state, op.asks); err != nil {
 		return nil, err
 	}
 	if members := plan.MembersOf(in.Spec, state); err != nil && members.Finding() != nil { // which is the likely cause

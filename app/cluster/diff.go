@@ -86,7 +86,7 @@ func (in Input) settle(ctx context.Context, f *fleet.Fleet, nodes []spec.Host, o
 	if len(found.Differences) == 0 {
 		return found, context.Cause(ctx)
 	}
-	settled, err := in.carryOut(ctx, f, operation{depth: observe.Nodes, plan: func(s *view.State) (*step.Plan, error) {
+	settled, err := in.carryOut(ctx, f, operation{asks: observe.SettleQuestions(), plan: func(s *view.State) (*step.Plan, error) {
 		return plan.Settle(in.Spec, s, in.Options, plan.Settlement{Drop: o.Drop, All: o.All, Names: found.namesByHost()})
 	}, preface: found.printDifferences})
 	if err != nil {

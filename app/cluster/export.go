@@ -138,7 +138,7 @@ func ExportCloudInit(ctx context.Context, in Input, c CloudInitInput) (string, e
 }
 
 func (in Input) inviteWorkers(ctx context.Context, f *fleet.Fleet, ttl time.Duration) (i spec.Invitation, _ error) {
-	state, err := observe.State(ctx, f, in.Spec, observe.Basic)
+	state, err := observe.State(ctx, f, in.Spec, observe.Questions{})
 	if err != nil {
 		return i, err
 	}

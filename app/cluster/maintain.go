@@ -18,7 +18,7 @@ import (
 // Renew renews "all" certificates, or the CA with that name.
 func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 	return in.change(ctx, operation{
-		depth:    observe.Urgent,
+		asks:     observe.RenewQuestions(),
 		minority: name == "all",
 		plan:     func(s *view.State) (*step.Plan, error) { return plan.Renew(in.Spec, s, in.Options, name) },
 		purpose:  purpose{mends: isDamageOrEndpoint},
@@ -41,7 +41,7 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 	}
 	named := &restorable{in: in, Snapshot: from}
 	op := operation{
-		depth:    observe.EtcdLogs,
+		asks:     observe.RecoverQuestions(),
 		minority: true,
 		plan:     func(s *view.State) (*step.Plan, error) { return plan.Recover(in.Spec, s, in.Options, named.Snapshot) },
 		annotate: in.noteLeftOut,

@@ -56,7 +56,7 @@ func (in Input) rebootOnceBack(ctx context.Context, o RebootOptions) (r *Result,
 		return errBooting
 	}
 	op := operation{
-		depth:     observe.Nodes,
+		asks:      observe.RebootQuestions(),
 		connected: func(f *fleet.Fleet) error { return holdBack(in.silentServers(f)) },
 		plan: func(s *view.State) (*step.Plan, error) {
 			if err := holdBack(plan.MayBeBooting(in.Spec, s)); err != nil {

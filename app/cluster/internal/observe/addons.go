@@ -53,7 +53,7 @@ func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 			policyRecord = item.Data
 		case item.Name == podparts.Policies.Object:
 			controller = item.DaemonSet
-		case len(containers) > 0 && o.depth == Full && o.spec.NamesPodNetwork():
+		case len(containers) > 0 && o.asks.PodNetwork && o.spec.NamesPodNetwork():
 			c.Flannel, c.FlannelUpdating = containers[0].Image, item.Annotations[podnetwork.PreviousImage] != ""
 			c.FlannelRestarting = item.Annotations[podnetwork.PreviousImage] == c.Flannel
 			c.Guard = vxlanguard.SettingsOf(&item.Spec.Template.Spec)

@@ -130,21 +130,23 @@ func (o *observer) cluster(ctx context.Context) error {
 	}
 	var group errgroup.Group
 	group.Go(func() error { return o.identity(ctx, via) })
-	if o.depth == EtcdLogs {
+	if o.asks.Pods {
 		o.state.Cluster.Pods = o.pods(ctx, via)
 	}
-	if o.depth >= Nodes {
+	if o.asks.Nodes {
 		group.Go(func() error {
-			if err := o.nodes(ctx, via); err != nil || o.depth != Full {
+			if err := o.nodes(ctx, via); err != nil || !o.asks.Owners {
 				return err
 			}
 			return o.managed(ctx, via)
 		})
 	}
-	if o.depth == Full {
-		for _, read := range []func(context.Context, *fleet.Host) error{o.manifests, o.recordedAddons, o.proxyServer} {
-			group.Go(func() error { return read(ctx, via) })
-		}
+	if o.asks.Addons {
+		group.Go(func() error { return o.manifests(ctx, via) })
+		group.Go(func() error { return o.recordedAddons(ctx, via) })
+	}
+	if o.asks.ProxyServer {
+		group.Go(func() error { return o.proxyServer(ctx, via) })
 	}
 	return failure.On(via.Name, group.Wait())
 }
@@ -169,8 +171,11 @@ func (o *observer) preferServing(ctx context.Context, planes []*fleet.Host, stat
 
 // checkPort refuses another port than the API servers have, to which kubectl would get no connection.
 func (o *observer) checkPort(via *fleet.Host, status *health.Status) error {
+	if !o.asks.RequirePort {
+		return nil
+	}
 	for _, s := range status.APIServers.Items {
-		if port := view.ServerOf(s.URL).Port; o.depth == Full && s.Name == via.Name && port != 0 && port != o.spec.APIServer(via.Host).Port {
+		if port := view.ServerOf(s.URL).Port; s.Name == via.Name && port != 0 && port != o.spec.APIServer(via.Host).Port {
 			return phases.CodeUsage.Fault(fmt.Sprintf("its API server has the port %d, which cannot change", port), nil,
 				fmt.Sprintf("in the InitConfiguration, set localAPIEndpoint: {bindPort: %d}", port))
 		}

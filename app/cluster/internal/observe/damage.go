@@ -76,7 +76,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nodeinfo.Damage) (*view.State, *Examination, error) {
 	e := Examine(ctx, f, s)
 	if slices.ContainsFunc(f.Hosts, func(h *fleet.Host) bool { return e.Hosts[h.Name] != nil && e.Hosts[h.Name].Busy != "" }) {
-		if _, err := State(ctx, f, s, Urgent); err != nil {
+		if _, err := State(ctx, f, s, repairQuestions()); err != nil {
 			return nil, nil, err
 		}
 		e = Examine(ctx, f, s)
@@ -86,7 +86,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 			facts.Damage = append(facts.Damage, d)
 		}
 	}
-	o := &observer{fleet: f, spec: s, depth: Urgent, partial: e.Report}
+	o := &observer{fleet: f, spec: s, asks: repairQuestions(), partial: e.Report}
 	o.state = view.State{
 		Hosts: map[string]*view.HostState{}, Silent: map[string]string{}, Faults: map[string]*phases.Fault{}, Unavailable: e.Unavailable,
 	}

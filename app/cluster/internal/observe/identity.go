@@ -25,19 +25,19 @@ func (o *observer) identity(ctx context.Context, via *fleet.Host) (err error) {
 	objects.Go(func() error { return o.ownObjects(ctx, via) })
 	c.Config, err = Config(ctx, via)
 	err = cmp.Or(err, objects.Wait())
-	if err != nil && o.depth == Full {
+	if err != nil && o.asks.RequireConfig {
 		return err
 	}
 	if c.Config == nil {
 		return nil
 	}
-	if o.depth >= Nodes {
+	if o.asks.Addresses {
 		c.Addresses = map[string][]netip.Addr{}
 		for _, name := range slices.Compact([]string{c.Config.ControlPlaneEndpoint.Host, o.spec.Cluster.ControlPlaneEndpoint.Host}) {
 			c.Addresses[name] = resolve(ctx, via, name)
 		}
 	}
-	if o.depth == Full && plan.UpgradeDue(o.spec, &o.state) {
+	if o.asks.Upgrade && plan.UpgradeDue(o.spec, &o.state) {
 		c.Upgrade, err = fleet.Ask[upgrade.Plan](ctx, via, "upgrade", "plan", o.spec.Cluster.Version)
 		return err
 	}

@@ -32,22 +32,10 @@ const (
 	urgentTimeout = 30 * time.Second
 )
 
-// Depth says what to ask for besides facts and status.
-type Depth int
-
-// The depths.
-const (
-	Basic    Depth = iota
-	Urgent         // for plan.Renew: Basic with little patience for workers
-	EtcdLogs       // for plan.Recover
-	Nodes          // for plan.RebootAll
-	Full           // for plan.Apply
-)
-
 type observer struct {
 	fleet *fleet.Fleet
 	spec  *spec.Spec
-	depth Depth
+	asks  Questions
 	state view.State
 	// search is nil unless the hosts also look for damage.
 	search *search
@@ -56,8 +44,8 @@ type observer struct {
 }
 
 // State returns what the hosts report. It waits for node commands that are still running.
-func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*view.State, error) {
-	o := &observer{fleet: f, spec: s, depth: depth}
+func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, q Questions) (*view.State, error) {
+	o := &observer{fleet: f, spec: s, asks: q}
 	return o.observe(ctx)
 }
 
@@ -71,7 +59,9 @@ func (o *observer) observe(ctx context.Context) (*view.State, error) {
 	err := o.cluster(ctx)
 	etcd.Wait()
 	o.learnAddresses()
-	if c := o.state.Cluster; o.state.Etcd == nil && o.depth == Full && c != nil && listsEtcdHosts(o.spec) && c.Status.Datastore == nil && !c.Status.Etcd.External {
+	c := o.state.Cluster
+	isStacked := c != nil && c.Status.Datastore == nil && !c.Status.Etcd.External
+	if o.asks.EtcdMove && o.state.Etcd == nil && isStacked && listsEtcdHosts(o.spec) {
 		o.state.Etcd = &c.Status.Etcd // they join it, or have left it
 	}
 	addWitnesses(ctx, o.fleet, o.spec, &o.state)
@@ -130,26 +120,28 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 		}
 	}
 	state.Clock = view.ReadClock(asked, facts.Time, time.Now())
-	if o.depth == Full && o.spec.OpenFirewall && facts.Firewall != "" && !h.Absent {
+	if o.asks.Firewall && o.spec.OpenFirewall && facts.Firewall != "" && !h.Absent {
 		state.FirewallClosed = o.firewallClosed(ctx, h, facts.LoadBalancer)
 	}
 	state.Facts = *facts
 	state.BootedAt = time.Now().Add(facts.BootTime.Sub(facts.Time))
-	if o.depth >= Nodes {
+	if o.asks.Addresses {
 		state.ServerAddresses = resolve(ctx, h, view.ServerOf(facts.Kubelet.Server).Host)
 	}
-	if o.depth == EtcdLogs && h.Role == spec.ControlPlane {
+	if o.asks.EndpointAddresses && h.Role == spec.ControlPlane {
 		state.EndpointAddresses = resolve(ctx, h, o.spec.Cluster.ControlPlaneEndpoint.Host)
+	}
+	if o.asks.Pods && h.Role == spec.ControlPlane {
 		state.Pods = runningPods(ctx, h)
 	}
-	if o.depth == Full && !h.Absent && state.InService() {
+	if o.asks.Settings && !h.Absent && state.InService() {
 		o.settings(ctx, h, state)
 	}
 	switch {
-	case o.depth != Full || h.Absent:
-	case h.Role == spec.LoadBalancer && facts.LoadBalancer.Running:
+	case h.Absent:
+	case o.asks.Balancers && h.Role == spec.LoadBalancer && facts.LoadBalancer.Running:
 		state.BalancerCurrent = o.balancerCurrent(ctx, h, facts.LoadBalancer)
-	case state.Joined() && len(o.spec.Labeling(h.Host).Initial) > 0:
+	case o.asks.Labels && state.Joined() && len(o.spec.Labeling(h.Host).Initial) > 0:
 		flags, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", kubeletFlagsFile}}) // no file, no flags
 		state.KubeletFlags = string(flags)
 	}
@@ -158,42 +150,46 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 
 func (o *observer) factsCommand(h *fleet.Host) []string {
 	args := []string{"node", "facts"}
-	if o.depth == EtcdLogs && (h.Role == spec.ControlPlane || h.Role == spec.Etcd) {
+	if o.asks.EtcdLog && (h.Role == spec.ControlPlane || h.Role == spec.Etcd) {
 		args = append(args, "--etcd-log", "--diagnose", string(nodeinfo.ScopeHost))
 	}
-	if (o.depth == Full || o.depth == EtcdLogs) && h.Role == spec.ControlPlane {
+	if o.asks.Keys && h.Role == spec.ControlPlane {
 		args = append(args, view.KeyFiles(o.spec)...)
 	}
 	if h.Role == spec.Etcd {
 		args = append(args, view.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)
 	}
-	if o.depth == Full && h.Role == spec.ControlPlane {
+	if o.asks.EtcdMove && h.Role == spec.ControlPlane {
 		args = append(args, state.MovedOutManifest, plan.RetiredService)
 		if o.spec.WantsEtcd {
 			args = append(args, nodefiles.KineSettings, state.KineBeforeMigration)
 		}
 	}
-	if o.depth == Full && h.Role == spec.ControlPlane {
+	if o.asks.Addons && h.Role == spec.ControlPlane {
 		for _, m := range o.spec.AllManifests() {
 			args = append(args, plan.UnawaitedFileOf(m))
 		}
 	}
-	if o.depth == Full {
+	if o.asks.Settings {
 		args = append(args, nodeinfo.SettingsFile, plan.SnapshotsFile)
 	}
 	if h.Role.IsNode() {
 		args = append(args, state.UncheckedFile, state.SuspectFile)
 	}
-	if h.Role.IsNode() && (o.depth == Full || o.depth == EtcdLogs) {
+	if o.asks.PolicyRules && h.Role.IsNode() {
 		args = append(args, netpolicy.RulesFile)
 	}
 	if len(o.spec.DrainChecksOf(h.Host)) > 0 {
 		args = append(args, plan.ChecksDueFile)
 	}
-	if o.depth == Full && h.Role.IsNode() {
-		args = append(args, state.UnawaitedFile, nodeinfo.UpdateFile)
+	if o.asks.Addons && h.Role.IsNode() {
+		args = append(args, state.UnawaitedFile)
 	}
-	if h.Role.IsNode() && (o.depth == Full || o.depth == EtcdLogs && len(o.spec.Versions.OfHosts()) > 0) {
+	if o.asks.Updates && h.Role.IsNode() {
+		args = append(args, nodeinfo.UpdateFile)
+	}
+	asksSoftware := o.asks.Software || o.asks.PinnedSoftware && len(o.spec.Versions.OfHosts()) > 0
+	if asksSoftware && h.Role.IsNode() {
 		args = append(args, "--software")
 	}
 	for _, f := range o.spec.FilesOf(h.Host) {
@@ -204,7 +200,7 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 
 func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Facts, err error) {
 	args, patience := o.factsCommand(h), busyTimeout
-	if h.Role.Untrusted() && (o.depth == Urgent || o.depth == EtcdLogs) {
+	if o.asks.ShortPatience && h.Role.Untrusted() {
 		patience = urgentTimeout
 	}
 	err = fleet.Retry(ctx, patience, func() (bool, error) {

@@ -68,7 +68,7 @@ func (e *Examination) admitsAllRoutes(ctx context.Context, via *fleet.Host) bool
 		return false
 	}
 	have := &view.Cluster{}
-	o := &observer{spec: e.Spec, depth: Full, state: view.State{Cluster: have}}
+	o := &observer{spec: e.Spec, asks: Questions{PodNetwork: true}, state: view.State{Cluster: have}}
 	hasFlannel := o.ownObjects(ctx, via) == nil && have.Flannel != "" // a missing one is damage
 	return hasFlannel && have.Guard.Routes == ""
 }

@@ -29,16 +29,16 @@ type search struct {
 }
 
 // Search is State, and also returns what Examine would have found. That is nil if Examine has to tell.
-func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (_ *view.State, _ *Examination, _ error) {
+func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, q Questions) (_ *view.State, _ *Examination, _ error) {
 	found := &search{}
 	found.Diagnosis = diagnosis.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}, Answers: f.Answers}
-	o := &observer{fleet: f, spec: s, depth: depth, search: found}
+	o := &observer{fleet: f, spec: s, asks: q, search: found}
 	state, err := o.observe(ctx)
 	if err != nil || found.partial || found.Status == nil {
 		return state, nil, err
 	}
 	found.Nodes, found.LabelRecord = state.Cluster.Nodes, state.Cluster.LabelRecord
-	if depth != Full {
+	if !q.Labels {
 		found.readLabels(ctx, f, f.Host(state.Cluster.Via))
 	}
 	found.Report = found.Status

@@ -17,9 +17,9 @@ import (
 
 // Sides adds to a state what tells the sides of a split apart, and a restored cluster from the one that it replaces.
 // Only a recovery cannot do without that.
-func Sides(ctx context.Context, f *fleet.Fleet, s *spec.Spec, state *view.State, depth Depth) error {
+func Sides(ctx context.Context, f *fleet.Fleet, s *spec.Spec, state *view.State, q Questions) error {
 	members := plan.MembersOf(s, state)
-	if depth == EtcdLogs {
+	if q.Survivors {
 		addSurvivors(ctx, f, s, state)
 		return askMembers(ctx, f, members)
 	}
