@@ -25,16 +25,13 @@ var ErrInterrupted = errors.New("interrupted")
 
 // Explanation is what a user needs to know about an error.
 type Explanation struct {
-	What  string      `json:"what"`
-	Phase string      `json:"phase,omitempty"`
-	Why   string      `json:"why,omitempty"`
-	Fix   []string    `json:"fix,omitempty"`
-	Code  phases.Code `json:"code"`
+	What  string
+	Phase string
+	Why   string
+	Fix   nodeinfo.Fixes
+	Code  phases.Code
 	// Reason is a fixed word for errors after which a program can try again later.
-	Reason string `json:"reason,omitempty"`
-
-	// Actions are those of the fixes that have a command.
-	Actions []nodeinfo.Action `json:"actions,omitempty"`
+	Reason string
 
 	list bool // What is a list of problems, one per line
 }
@@ -55,13 +52,13 @@ func Explain(err error) Explanation {
 			x.Why = fault.Why.Error()
 		}
 	}
-	x.Fix, x.Actions = phases.FixesOf(err)
+	x.Fix = phases.FixesOf(err)
 	if len(x.Fix) == 0 {
-		x.Fix = diskFix(err)
+		x.Fix = nodeinfo.Words(diskFix(err)...)
 	}
 	// An API server passes on only the text of etcd's error, and callers take it for a passing one.
 	if strings.Contains(err.Error(), "database space exceeded") && !errors.Is(err, etcd.ErrNoSpace) {
-		x.Fix, x.Actions = phases.FixesOf(capacity.Full())
+		x.Fix = phases.FixesOf(capacity.Full())
 	}
 	var coder interface{ Code() phases.Code }
 	var invalid *config.InvalidError
@@ -69,7 +66,7 @@ func Explain(err error) Explanation {
 	switch {
 	case errors.Is(err, ErrInterrupted) || errors.Is(err, context.Canceled):
 		x.What, x.Why, x.Code = "interrupted", "", phases.CodeInterrupted
-		x.Fix = []string{"run the same command again: finished phases are kept"}
+		x.Fix = nodeinfo.Words("run the same command again: finished phases are kept")
 	case errors.As(err, &coder):
 		x.Code = coder.Code()
 	case errors.As(err, &invalid):
@@ -82,7 +79,6 @@ func Explain(err error) Explanation {
 			x.What = "more than " + x.What + "\nand more"
 		}
 	}
-	_, x.Actions = nodeinfo.Split(nodeinfo.Pair(x.Fix, x.Actions)...) // the fixes may have been replaced
 	return x
 }
 
@@ -99,10 +95,10 @@ func reasonOf(err error) string {
 }
 
 // problems shows one problem by itself, several as a list.
-func problems(list []config.Problem) (what string, fix []string) {
+func problems(list []config.Problem) (what string, fix nodeinfo.Fixes) {
 	if len(list) == 1 {
 		if list[0].Fix != "" {
-			fix = []string{list[0].Fix}
+			fix = nodeinfo.Words(list[0].Fix)
 		}
 		return where(list[0]) + list[0].What, fix
 	}
@@ -143,7 +139,7 @@ func (x Explanation) String() string {
 	}
 	field("phase", x.Phase)
 	field("why", x.Why)
-	field("fix", strings.Join(x.Fix, "\n"))
+	field("fix", strings.Join(x.Fix.Texts(), "\n"))
 	return b.String()
 }
 

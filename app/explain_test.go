@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -36,13 +37,14 @@ func TestExplainOfADisk(t *testing.T) {
 		{"ReadOnly", "a person finds out why, and remounts", write(syscall.EROFS), "findmnt --target /etc/kubernetes"},
 		{"Broken", "nothing on that disk will do", write(syscall.EIO), "dmesg"},
 		{"Rename", "the other kind of error with paths", &os.LinkError{Op: "rename", Old: "/a/x", New: "/b/x", Err: syscall.EROFS}, "findmnt --target /b;"},
-		{"OwnFix", "a fix from where the cause is known comes first", &phases.Fault{What: "x", Why: write(syscall.ENOSPC), Fixes: []string{"own"}}, "own"},
+		{"OwnFix", "a fix from where the cause is known comes first", &phases.Fault{What: "x", Why: write(syscall.ENOSPC),
+			Fixes: nodeinfo.Words("own")}, "own"},
 		{"FaultWithoutFix", "the cause of a fault counts, too", &phases.Fault{What: "x", Why: write(syscall.ENOSPC)}, "df -h"},
 		{"Missing", "not of the disk", write(fs.ErrNotExist), ""},
 		{"NoPlace", "not of a file", errors.Join(syscall.ENOSPC), ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := strings.Join(app.Explain(&phases.PhaseError{Phase: "certs", Err: c.err}).Fix, "\n")
+			got := strings.Join(app.Explain(&phases.PhaseError{Phase: "certs", Err: c.err}).Fix.Texts(), "\n")
 			if !strings.Contains(got, c.want) || c.want == "" && got != "" || c.want == "own" && got != "own" {
 				t.Errorf("%s: the fix is %q, want %q in it", c.reason, got, c.want)
 			}
@@ -58,9 +60,10 @@ func TestExplain(t *testing.T) {
 	placed.Source, placed.Line, placed.Column = "ha.yaml", 7, 3
 	timeout := &wait.TimeoutError{What: "kube-apiserver is healthy", Limit: 4 * time.Minute, LimitName: "timeouts.controlPlaneComponentHealthCheck", Last: "connection refused"}
 	crash := &phases.Fault{
-		What:  "kube-apiserver does not stay up",
-		Why:   errors.New("kube-apiserver ended 3 times, last with exit code 1; its last lines:\n  bind: address already in use"),
-		Fixes: []string{"free the port that the log names; who has it: ss -ltnp", "then run the same command again: finished phases are kept"},
+		What: "kube-apiserver does not stay up",
+		Why:  errors.New("kube-apiserver ended 3 times, last with exit code 1; its last lines:\n  bind: address already in use"),
+		Fixes: nodeinfo.Words("free the port that the log names; who has it: ss -ltnp",
+			"then run the same command again: finished phases are kept"),
 	}
 	_, unknownPhase := phases.Resolve([]phases.Phase[int]{{Name: "preflight"}, {Name: "certs"}}, []string{"cert"})
 	in := func(phase string, err error) error { return &phases.PhaseError{Phase: phase, Err: err} }
@@ -100,7 +103,8 @@ func TestExplain(t *testing.T) {
 
 func TestFullEtcdIsNotSlow(t *testing.T) {
 	late := &wait.TimeoutError{What: "the Secret is written", Limit: time.Minute, LimitName: "timeouts.kubernetesAPICall", Last: "etcdserver: mvcc: database space exceeded"}
-	if fix := strings.Join(app.Explain(late).Fix, "\n"); !strings.Contains(fix, "hactl etcd alarm disarm") || strings.Contains(fix, late.LimitName) {
+	if fix := strings.Join(app.Explain(late).Fix.Texts(), "\n"); !strings.Contains(fix, "hactl etcd alarm disarm") ||
+		strings.Contains(fix, late.LimitName) {
 		t.Errorf("the advice is:\n%s", fix)
 	}
 }

@@ -65,7 +65,7 @@ func (w *pairWorld) survivesMark(mark string) {
 	if !testing.Short() || strings.HasSuffix(mark, ".json") {
 		s, err := status.Status(ctx, w.app, status.Input{})
 		succeed(t, err)
-		if said := fmt.Sprint(s.Advice, s.Findings); !strings.Contains(said, mark) || !strings.Contains(said, p.Finish.Command) {
+		if said := fmt.Sprint(s.Advice.Texts(), s.Findings); !strings.Contains(said, mark) || !strings.Contains(said, p.Finish.Command) {
 			t.Errorf("status does not name %s with %q: %s", mark, p.Finish.Command, said)
 		}
 	}

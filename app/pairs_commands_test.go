@@ -48,7 +48,7 @@ func (w *pairWorld) run(line string) (failure *app.Explanation, known bool) {
 		}
 		x := app.Explain(err)
 		for _, hint := range app.UnfinishedHints(ctx, w.Host, "hactl "+prefix, x.Code, began) {
-			x.Fix = append(x.Fix, hint.String())
+			x.Fix = x.Fix.And(hint.String())
 		}
 		return &x, true
 	}
@@ -230,7 +230,7 @@ func repairHost(ctx context.Context, a *app.App) error {
 		return err
 	}
 	d := r.Damage[0]
-	return phases.CodeFailed.Fault(d.What(), errors.New(strings.Join(append(d.Evidence, d.Tried...), "\n")), d.Fix...)
+	return phases.CodeFailed.Fault(d.What(), errors.New(strings.Join(append(d.Evidence, d.Tried...), "\n")), d.Fix.Texts()...)
 }
 
 // rotateToTheEnd begins a rotation if args name a key, and follows what the results say.

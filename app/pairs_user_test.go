@@ -131,7 +131,7 @@ func (u *user) pursues(line string, depth int) bool {
 		}
 		if failure.Reason == nodeinfo.ReasonRebooting {
 			u.boot()
-		} else if depth > 2 || !u.follows(failure.Fix, line, depth) {
+		} else if depth > 2 || !u.follows(failure.Fix.Texts(), line, depth) {
 			return false
 		}
 	}
@@ -161,7 +161,7 @@ func (u *user) follows(fixes []string, failed string, depth int) bool {
 		case line == failed, !u.knows(line):
 		case len(u.first.rest) > 0 && line == u.first.rest[0] && u.first.of.fails, strings.HasPrefix(line, "hactl node reload"):
 			if failure := u.try(line); failure != nil { // it ends with a rollback if the file is broken
-				u.goesBack(failure.Fix)
+				u.goesBack(failure.Fix.Texts())
 			}
 			return true
 		default:

@@ -164,14 +164,14 @@ func (l faultLab) draw(t *testing.T, n *nodes.Node, random *rand.Rand, pattern s
 func fixesOf(r *cluster.RepairResult) (commands []string) {
 	var actions []nodeinfo.Action
 	for _, d := range r.Damage {
-		actions = append(actions, d.Actions...)
+		actions = append(actions, d.Fix.Commands()...)
 	}
 	for _, f := range r.Findings {
-		actions = append(actions, f.Actions...)
+		actions = append(actions, f.Fix.Commands()...)
 	}
 	if r.Check != nil {
 		for _, p := range r.Check.Problems {
-			actions = append(actions, p.Actions...)
+			actions = append(actions, p.Fix.Commands()...)
 		}
 	}
 	for _, a := range actions {

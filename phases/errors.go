@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
@@ -26,7 +25,7 @@ const (
 // Fault returns a fault that asks for this exit code: what is wrong, why (nil if
 // that says it all), and how to mend it, in order.
 func (c Code) Fault(what string, why error, fixes ...string) *Fault {
-	return &Fault{What: what, Why: why, Fixes: fixes, Exit: c}
+	return &Fault{What: what, Why: why, Fixes: nodeinfo.Words(fixes...), Exit: c}
 }
 
 // Foreign returns a text that a server sent, for an error or a status: one line of
@@ -36,14 +35,12 @@ func Foreign(text string) string { return textfile.Foreign(text) }
 
 // Fault is an error that users can act on: what is wrong, why, and how to fix it.
 // Other error types can offer the same with methods Fix() []string and
-// Code() Code, and with FixActions() []nodeinfo.Action.
+// Code() Code, and with FixActions() []nodeinfo.Action, which has all fixes as data.
 type Fault struct {
-	What  string   // one line, without full stop
-	Why   error    // the cause, may be nil
-	Fixes []string // commands or instructions, in order
-	Exit  Code     // zero means CodeFailed
-	// Actions are those of the Fixes that have a command.
-	Actions []nodeinfo.Action
+	What  string // one line, without full stop
+	Why   error  // the cause, may be nil
+	Fixes nodeinfo.Fixes
+	Exit  Code // zero means CodeFailed
 }
 
 // Error returns what is wrong and why in one line.
@@ -58,29 +55,28 @@ func (f *Fault) Error() string {
 func (f *Fault) Unwrap() error { return f.Why }
 
 // Fix returns how to fix it.
-func (f *Fault) Fix() []string { return f.Fixes }
+func (f *Fault) Fix() []string { return f.Fixes.Texts() }
 
-// FixActions returns those of the fixes that have a command.
-func (f *Fault) FixActions() []nodeinfo.Action { return f.Actions }
+// FixActions returns the same as data.
+func (f *Fault) FixActions() []nodeinfo.Action { return f.Fixes }
 
 // With adds fixes, and returns the fault.
 func (f *Fault) With(list ...nodeinfo.Action) *Fault {
-	fixes, actions := nodeinfo.Split(list...)
-	f.Fixes, f.Actions = slices.Concat(f.Fixes, fixes), slices.Concat(f.Actions, actions)
+	f.Fixes = f.Fixes.With(list...)
 	return f
 }
 
-// FixesOf returns the fixes of the first error in the tree of err that offers some, and their actions.
-func FixesOf(err error) ([]string, []nodeinfo.Action) {
+// FixesOf returns the fixes of the first error in the tree of err that offers some.
+func FixesOf(err error) nodeinfo.Fixes {
 	var fixer interface{ Fix() []string }
 	if !errors.As(err, &fixer) {
-		return nil, nil
+		return nil
 	}
 	typed, ok := fixer.(interface{ FixActions() []nodeinfo.Action })
 	if !ok {
-		return fixer.Fix(), nil
+		return nodeinfo.Words(fixer.Fix()...)
 	}
-	return nodeinfo.Split(nodeinfo.Pair(fixer.Fix(), typed.FixActions())...)
+	return nodeinfo.Offer(typed.FixActions()...)
 }
 
 // Code returns the exit code that the fault asks for.

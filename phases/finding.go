@@ -1,18 +1,14 @@
 package phases
 
 import (
-	"slices"
-
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // Finding is one thing that needs attention, as reports list it.
 type Finding struct {
-	What string   `json:"what"` // one line, without full stop
-	Why  string   `json:"why,omitempty"`
-	Fix  []string `json:"fix,omitempty"` // commands or instructions, in order
-	// Actions are those of the fixes that have a command.
-	Actions []nodeinfo.Action `json:"actions,omitempty"`
+	What string         `json:"what"` // one line, without full stop
+	Why  string         `json:"why,omitempty"`
+	Fix  nodeinfo.Fixes `json:"fix,omitempty"`
 	// Code is set for those findings that programs tell apart.
 	Code Symptom `json:"code,omitempty"`
 	// Node is the only one that it is about, if there is such a node.
@@ -23,10 +19,21 @@ type Finding struct {
 	Thing string `json:"thing,omitempty"`
 }
 
+// MarshalJSON derives the fields "fix" and "actions" from Fix.
+func (f Finding) MarshalJSON() ([]byte, error) {
+	type fields Finding
+	return nodeinfo.EncodeFixes(fields(f), "fix", f.Fix)
+}
+
+// UnmarshalJSON is the reverse of MarshalJSON.
+func (f *Finding) UnmarshalJSON(data []byte) error {
+	type fields Finding
+	return nodeinfo.DecodeFixes(data, (*fields)(f), &f.Fix)
+}
+
 // With returns the finding with further fixes.
 func (f Finding) With(list ...nodeinfo.Action) Finding {
-	fixes, actions := nodeinfo.Split(list...)
-	f.Fix, f.Actions = slices.Concat(f.Fix, fixes), slices.Concat(f.Actions, actions)
+	f.Fix = f.Fix.With(list...)
 	return f
 }
 

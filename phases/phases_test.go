@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -369,7 +370,7 @@ func TestResolve(t *testing.T) {
 			}
 			want := &phases.Fault{
 				What:  fmt.Sprintf("phase %q does not exist", c.bad),
-				Fixes: []string{"use one of: preflight certs certs/ca certs/etcd certs/etcd/server certs/etcd/peer"},
+				Fixes: nodeinfo.Words("use one of: preflight certs certs/ca certs/etcd certs/etcd/server certs/etcd/peer"),
 				Exit:  phases.CodeUsage,
 			}
 			var unknown *phases.Fault

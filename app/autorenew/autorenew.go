@@ -107,7 +107,7 @@ func Status(ctx context.Context, a *app.App) (*Result, error) {
 	for _, s := range services {
 		// A service that cannot start leaves no record.
 		if s.Name == autorenew.Service && s.Problem != nil && r.Enabled && r.Error == "" {
-			r.Error = s.Problem.What + "; " + strings.Join(s.Problem.Fix, "; ")
+			r.Error = s.Problem.What + "; " + strings.Join(s.Problem.Fix.Texts(), "; ")
 		}
 	}
 	return &Result{Renewal: *r}, err

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -109,7 +110,10 @@ func TestJoinInterruptedAfterEachPhase(t *testing.T) {
 
 // lost is what discovery says of a token that has ended.
 func lost() error {
-	return &phases.Fault{What: "the cluster does not know the token", Fixes: []string{"make a new one: hactl token create"}, Exit: phases.CodeUsage}
+	return &phases.Fault{
+		What:  "the cluster does not know the token",
+		Fixes: nodeinfo.Words("make a new one: hactl token create"), Exit: phases.CodeUsage,
+	}
 }
 
 // Tokens die. A node that is in, or can let itself in, needs none.

@@ -9,7 +9,6 @@ import (
 	"github.com/hactl/hactl/app"
 	appcheck "github.com/hactl/hactl/app/check"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/prepare"
@@ -39,7 +38,7 @@ func checkNode(ctx context.Context, a *app.App, c *config.Init, notify func(phas
 		err = r.Blaming(c.Node.Name).Err(c.Node.Name + " is part of the cluster, but pods do not work on it as they should")
 	}
 	if fault, is := errors.AsType[*phases.Fault](err); is {
-		fault.Fixes = append(fault.Fixes, "then check again: hactl check", "init and join can be repeated, and then show their result")
+		fault.Fixes = fault.Fixes.And("then check again: hactl check", "init and join can be repeated, and then show their result")
 	}
 	return r, err
 }
@@ -104,8 +103,8 @@ func (l warningLog) explain(err error) error {
 		fault.Why = errors.New(x.Why)
 	}
 	for _, warning := range l {
-		fault.Fixes = append(fault.Fixes, "this warning may explain it: "+warning)
+		fault.Fixes = fault.Fixes.And("this warning may explain it: " + warning)
 	}
-	fault.With(nodeinfo.Pair(x.Fix, x.Actions)...)
+	fault.With(x.Fix...)
 	return &phases.PhaseError{Phase: x.Phase, Err: fault}
 }

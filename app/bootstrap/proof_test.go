@@ -15,7 +15,7 @@ func TestTimeoutRepeatsWarning(t *testing.T) {
 	notify(phases.Event{Kind: phases.Warning, Reason: "Firewalld: ufw is active; other hosts must reach the kubelet"})
 	for code, want := range map[phases.Code]int{phases.CodeTimeout: 2, phases.CodeFailed: 1} {
 		x := app.Explain(warned.explain(&phases.PhaseError{Phase: "pod-network", Err: code.Fault("it does not work", nil, "see the log")}))
-		if x.Code != code || x.Phase != "pod-network" || len(x.Fix) != want || strings.Contains(x.Fix[0], "ufw") != (want == 2) {
+		if x.Code != code || x.Phase != "pod-network" || len(x.Fix) != want || strings.Contains(x.Fix.Texts()[0], "ufw") != (want == 2) {
 			t.Errorf("exit code %d: %+v", code, x)
 		}
 	}

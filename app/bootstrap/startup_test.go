@@ -88,7 +88,7 @@ func TestInitRefusesComponents(t *testing.T) {
 					t.Fatalf("%s: no error", c.reason)
 				}
 				e := app.Explain(err)
-				text := strings.Join(append(e.Fix, e.What, e.Why), "\n")
+				text := strings.Join(append(e.Fix.Texts(), e.What, e.Why), "\n")
 				for _, word := range c.words {
 					if !strings.Contains(text, word) {
 						t.Errorf("%s: %q is not in\n%s", c.reason, word, text)

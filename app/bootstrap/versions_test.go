@@ -117,7 +117,7 @@ func TestJoinRefusesVersionsThatDoNotFit(t *testing.T) {
 			}
 			before := w.Everything()
 			_, _, err := w.Join(t.Context(), apptest.Plane(), nil)
-			if err == nil || !strings.Contains(fmt.Sprint(err, app.Explain(err).Fix), c.says) {
+			if err == nil || !strings.Contains(fmt.Sprint(err, app.Explain(err).Fix.Texts()), c.says) {
 				t.Errorf("%s: got %v, want %q", name, err, c.says)
 			}
 			if diff := cmp.Diff(before, w.Everything()); diff != "" {

@@ -91,7 +91,7 @@ func TestCertsExpiration(t *testing.T) {
 				}
 				for i, f := range r.Findings {
 					if i >= len(c.want) || !strings.Contains(f.What, c.want[i]) || len(f.Fix) == 0 {
-						t.Errorf("%s: finding %d: %q, fix %q", c.reason, i, f.What, f.Fix)
+						t.Errorf("%s: finding %d: %q, fix %q", c.reason, i, f.What, f.Fix.Texts())
 					}
 				}
 				if len(r.Findings) != len(c.want) || len(r.Ending) != c.ending || (r.Code() == phases.CodeFailed) != (c.ending > 0) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hactl/hactl/app"
@@ -115,6 +114,6 @@ func orConfig(err error) error {
 	if !errors.As(err, &fault) {
 		return err
 	}
-	fixes := append(slices.Clone(fault.Fixes), "or give the configuration, which needs no cluster: --config FILE")
+	fixes := fault.Fixes.InWords().And("or give the configuration, which needs no cluster: --config FILE")
 	return &phases.Fault{What: fault.What, Why: fault.Why, Fixes: fixes, Exit: fault.Exit}
 }

@@ -332,7 +332,8 @@ func TestRenewFromTheFuture(t *testing.T) {
 		}
 		w.ahead = 0
 		var fault *phases.Fault
-		if _, err := w.renew(RenewInput{}); !errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes, " "), "hactl certs restore") {
+		if _, err := w.renew(RenewInput{}); !errors.As(err, &fault) ||
+			!strings.Contains(strings.Join(fault.Fixes.Texts(), " "), "hactl certs restore") {
 			t.Errorf("no other machine confirms the time: %v", err)
 		}
 		w.OtherServer()
@@ -391,7 +392,7 @@ func TestRenewRefused(t *testing.T) {
 				before := w.Snapshot()
 				_, err := w.renew(c.in)
 				var fault *phases.Fault
-				if !errors.As(err, &fault) || !strings.Contains(err.Error()+strings.Join(fault.Fixes, " "), c.text) {
+				if !errors.As(err, &fault) || !strings.Contains(err.Error()+strings.Join(fault.Fixes.Texts(), " "), c.text) {
 					t.Fatalf("%s: got %v", c.reason, err)
 				}
 				for file, now := range w.Snapshot() {

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -85,7 +86,10 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 			continue
 		}
 		if isPostponed(s, &r.Plan) {
-			r.Skipped = append(r.Skipped, phases.Finding{What: s.Name + " has not run", Why: "it had to wait for this run", Fix: []string{"run the same command again"}})
+			r.Skipped = append(r.Skipped, phases.Finding{
+				What: s.Name + " has not run", Why: "it had to wait for this run",
+				Fix: nodeinfo.Words("run the same command again"),
+			})
 			continue
 		}
 		left = append(left, fmt.Errorf("%s on %s: %s", s.Name, s.Tasks[0].Host, s.Tasks[0].Reason))
@@ -95,7 +99,7 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	}
 	var fixes []string
 	for _, s := range rest.Skipped { // which may be the cause
-		left, fixes = append(left, errors.New(s.What)), append(fixes, s.Fix...)
+		left, fixes = append(left, errors.New(s.What)), append(fixes, s.Fix.Texts()...)
 	}
 	return phases.CodeFailed.Fault("all steps have run, but the cluster still differs from the file", errors.Join(left...),
 		append(fixes, "see what is left: hactl cluster plan")...)

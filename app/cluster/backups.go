@@ -18,8 +18,7 @@ func reportBackups(status *health.Status, k view.Keepers) {
 	for _, h := range k.Hosts() {
 		if k.State(h) == nodeinfo.DefaultFailed {
 			finding := autosnapshot.NotInstalled(h.Name)
-			finding.Fix = []string{"try again, and see why it fails: hactl cluster apply"}
-			finding.Actions = nil
+			finding.Fix = nodeinfo.Words("try again, and see why it fails: hactl cluster apply")
 			status.Findings = append(status.Findings, finding)
 			status.Healthy = false
 		}
@@ -39,5 +38,5 @@ func reportBackups(status *health.Status, k view.Keepers) {
 	case file != nil, slices.ContainsFunc(k.Hosts(), isDue):
 		advice = "no snapshots are scheduled yet, so there is no backup; to schedule them: hactl cluster apply"
 	}
-	status.Advice = append(status.Advice, advice)
+	status.Advice = status.Advice.And(advice)
 }

@@ -173,7 +173,10 @@ func TestTheSkewOfAFailingKubeletComesFirst(t *testing.T) {
 		s.createAt("v1.34.3")
 		worker := s.Machines["worker-1"]
 		worker.Kubelet.Installed, worker.Kubelet.Running, worker.Kubelet.Packaged = "v1.37.1", "", true
-		s.damage("worker-1", nodeinfo.Damage{Kind: nodeinfo.KindService, Thing: "kubelet.service", Condition: nodeinfo.Failing, Fix: []string{"remove the flag"}})
+		s.damage("worker-1", nodeinfo.Damage{
+			Kind: nodeinfo.KindService, Thing: "kubelet.service", Condition: nodeinfo.Failing,
+			Fix: nodeinfo.Words("remove the flag"),
+		})
 		s.repair().exits(1, "the kubelet v1.37.1 is newer than the control plane's v1.34.3", "--allow-downgrades").lacks("remove the flag")
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
@@ -49,14 +50,14 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 				Kind: check.PodToPod, State: check.Prevented, Nodes: []string{h.Name},
 				Finding: phases.Finding{
 					What: "could not send traffic from " + h.Name + ", which does not answer", Why: phases.Foreign(silence.Error()),
-					Fix: []string{"see why it does not answer: hactl cluster status"},
+					Fix: nodeinfo.Words("see why it does not answer: hactl cluster status"),
 				},
 			})
 		}
 		if len(o.Nodes) == 0 && !view.Knows(status, h.Name) {
 			r.Works, r.Problems = false, append(r.Problems, check.Problem{
 				Kind: check.PodStart, State: check.Broken, Nodes: []string{h.Name},
-				Finding: phases.Finding{What: h.Name + " is in the file, but is not a node", Fix: []string{"hactl cluster apply"}},
+				Finding: phases.Finding{What: h.Name + " is in the file, but is not a node", Fix: nodeinfo.Words("hactl cluster apply")},
 			})
 		}
 	}

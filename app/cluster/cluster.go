@@ -283,16 +283,16 @@ func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, p *step.Plan) error
 	switch fault, ok := errors.AsType[*phases.Fault](err); {
 	case !ok:
 	case f.Confirm(ctx) != nil: // the way on could undo the work of another run
-		if !slices.Contains(fault.Fixes, fleet.SeeStatus.String()) {
+		if !slices.Contains(fault.Fixes.Texts(), fleet.SeeStatus.String()) {
 			fault.With(fleet.SeeStatus)
 		}
 	case step.FixesOf(p).WayOn != nil:
 		if isRefusal(fault) || fault.Code() == phases.CodeUnsafe { // the run has changed something
 			fault.Exit = phases.CodeFailed
 		}
-		fault.Fixes = append(fault.Fixes, step.FixesOf(p).WayOn...)
+		fault.Fixes = fault.Fixes.And(step.FixesOf(p).WayOn...)
 	case !isRefusal(fault):
-		fault.Fixes = append(fault.Fixes, plan.RunAgain)
+		fault.Fixes = fault.Fixes.And(plan.RunAgain)
 	}
 	return err
 }

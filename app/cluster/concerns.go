@@ -76,7 +76,8 @@ func (r *StatusResult) concerns(seen *observe.Examination) (list []concern) {
 	}
 	for _, h := range r.Hosts {
 		if h.symptom != "" {
-			list = append(list, concern{Finding: phases.Finding{Code: h.symptom, Node: h.Name, What: h.Name + ": " + h.Problem, Fix: h.Fix}})
+			f := phases.Finding{Code: h.symptom, Node: h.Name, What: h.Name + ": " + h.Problem, Fix: nodeinfo.Words(h.Fix...)}
+			list = append(list, concern{Finding: f})
 		}
 	}
 	return list

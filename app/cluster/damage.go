@@ -74,7 +74,7 @@ func (in Input) explain(ctx context.Context, f *fleet.Fleet, err error) error {
 	for _, d := range found[:min(len(found), report.Most)] {
 		finding := health.Finding(d, diagnosis.RepairCommand)
 		causes = append(causes, errors.New(strings.TrimSpace(finding.What+"\n"+finding.Why)))
-		for _, fix := range finding.Fix {
+		for _, fix := range finding.Fix.Texts() {
 			if !slices.Contains(fixes, fix) {
 				fixes = append(fixes, fix)
 			}
@@ -86,7 +86,7 @@ func (in Input) explain(ctx context.Context, f *fleet.Fleet, err error) error {
 	if errors.Is(err, plan.ErrNoAPI) { // its cause is only the symptom, and its advice a guess
 		return fault.Code().Fault(fault.What, errors.Join(causes...), fixes...)
 	}
-	return fault.Code().Fault(fault.What, errors.Join(fault.Why, errors.Join(causes...)), append(fixes, fault.Fixes...)...)
+	return fault.Code().Fault(fault.What, errors.Join(fault.Why, errors.Join(causes...)), append(fixes, fault.Fixes.Texts()...)...)
 }
 
 // isRenewable is false for an expired CA, and for a host whose clock is wrong.
@@ -133,7 +133,7 @@ func printFinding(p *report.Printer, heading string, f phases.Finding) {
 	if f.Why != "" {
 		p.Line("  why    %s", f.Why)
 	}
-	for _, a := range nodeinfo.Pair(f.Fix, f.Actions) {
+	for _, a := range f.Fix {
 		p.Line("  %-5s  %s", a.Label(), a)
 	}
 }

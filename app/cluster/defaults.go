@@ -22,7 +22,7 @@ func reportDefaults(status *health.Status, s *spec.Spec, seen *observe.Examinati
 	reportPolicies(status, s)
 	isChosen := s.Cluster.SecretsEncryption != config.Unset || s.Cluster.WantsEncryption() || status.Encryption != ""
 	if defaults.Encryption.Decide(defaults.Situation{Origin: status.Origin, IsChosen: isChosen}) == defaults.Advise {
-		status.Advice = append(status.Advice, "Secrets are not encrypted in the datastore; set secretsEncryption to true or false in the file")
+		status.Advice = status.Advice.And("Secrets are not encrypted in the datastore; set secretsEncryption to true or false in the file")
 	}
 }
 
@@ -38,13 +38,13 @@ func reportPolicies(status *health.Status, s *spec.Spec) {
 		if unchosen >= 0 {
 			f = status.Findings[unchosen]
 		}
-		f.Fix = []string{"enforce them, as the file says, with a new bundle if the hosts are offline: hactl cluster apply"}
+		f.Fix = nodeinfo.Words("enforce them, as the file says, with a new bundle if the hosts are offline: hactl cluster apply")
 		status.Findings = append(slices.DeleteFunc(status.Findings, isUnchosen), f)
 		status.Healthy = false
 	case wish == config.Off && state == netpolicy.On:
-		status.Advice = append(status.Advice, "the cluster enforces NetworkPolicies; to end that, as the file says: hactl cluster apply")
+		status.Advice = status.Advice.And("the cluster enforces NetworkPolicies; to end that, as the file says: hactl cluster apply")
 	case wish == config.Off && state == netpolicy.Unset && unchosen >= 0:
-		status.Advice = append(status.Advice, status.Findings[unchosen].What+"; to record the file's choice: hactl cluster apply")
+		status.Advice = status.Advice.And(status.Findings[unchosen].What + "; to record the file's choice: hactl cluster apply")
 		status.Findings = slices.DeleteFunc(status.Findings, isUnchosen)
 		status.Healthy = len(status.Findings) == 0
 	}
@@ -67,7 +67,7 @@ func reportRenewal(status *health.Status, s *spec.Spec, seen *observe.Examinatio
 		state := f.Defaults[defaults.Renewal.Name]
 		if state == nodeinfo.DefaultFailed {
 			finding := autorenew.NotInstalled(h.Name)
-			finding.Fix, finding.Actions = []string{"try again, and see why it fails: hactl cluster apply"}, nil
+			finding.Fix = nodeinfo.Words("try again, and see why it fails: hactl cluster apply")
 			status.Findings, status.Healthy = append(status.Findings, finding), false
 			continue
 		}
@@ -82,7 +82,7 @@ func reportRenewal(status *health.Status, s *spec.Spec, seen *observe.Examinatio
 	}
 	advise := func(hosts []string, fix string) {
 		if len(hosts) > 0 {
-			status.Advice = append(status.Advice, "no timer renews the certificates of "+report.Names(hosts, report.Most)+"; "+fix)
+			status.Advice = status.Advice.And("no timer renews the certificates of " + report.Names(hosts, report.Most) + "; " + fix)
 		}
 	}
 	advise(stopped, "to start it, run there: systemctl enable --now "+defaults.Renewal.Timer)

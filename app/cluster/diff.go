@@ -152,11 +152,11 @@ func compare(ctx context.Context, f *fleet.Fleet, nodes []spec.Host, o DiffOptio
 	for _, a := range answers {
 		if a.err != nil {
 			fault := failure.AsFault(a.err)
-			a.diff = &nodeDiff{Problems: []phases.Finding{{What: fault.Error(), Fix: fault.Fixes, Actions: fault.Actions}}}
+			a.diff = &nodeDiff{Problems: []phases.Finding{{What: fault.Error(), Fix: fault.Fixes}}}
 		} else {
 			origin := f.Host(a.host.Name).Origin()
 			for i, p := range a.diff.Problems {
-				a.diff.Problems[i].Fix, a.diff.Problems[i].Actions = origin.Quoted(p.Fix, p.Actions)
+				a.diff.Problems[i].Fix = origin.Quoted(p.Fix)
 			}
 		}
 		r.add(a.host.Name, a.diff)
@@ -176,7 +176,7 @@ func (r *DiffResult) add(host string, answer *nodeDiff) {
 	}
 	for _, p := range answer.Problems[:min(len(answer.Problems), report.Most)] {
 		r.Problems = append(r.Problems, phases.Finding{
-			What: host + ": not compared: " + phases.Foreign(p.What), Why: phases.Foreign(p.Why), Fix: p.Fix, Actions: p.Actions,
+			What: host + ": not compared: " + phases.Foreign(p.What), Why: phases.Foreign(p.Why), Fix: p.Fix,
 		})
 	}
 }

@@ -108,7 +108,7 @@ func (r *DiffResult) compareManifests(ctx context.Context, f *fleet.Fleet, s *Sp
 	for _, m := range s.AllManifests() {
 		if m.Problem != nil && !m.HandOver && len(o.Names) == 0 {
 			r.Problems = append(r.Problems,
-				phases.Finding{What: "not compared: the manifest " + m.ID(), Why: m.Problem.What, Fix: []string{m.Problem.Fix}})
+				phases.Finding{What: "not compared: the manifest " + m.ID(), Why: m.Problem.What, Fix: nodeinfo.Words(m.Problem.Fix)})
 		}
 		objects := slices.DeleteFunc(slices.Clone(m.Objects), func(object manifest.Object) bool {
 			return !o.selects(object.Kind+" "+object.Name, object.Kind+" "+path.Join(object.Namespace, object.Name))

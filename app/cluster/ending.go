@@ -253,7 +253,7 @@ func (in Input) weigh(e ending, seen *observe.Examination, concerns []concern) *
 func (o *outcome) addStatus(e ending, s *health.Status) {
 	o.status = s
 	o.isRecovered = e.recovers
-	o.Advice = slices.DeleteFunc(slices.Clone(s.Advice), func(advice string) bool { return slices.Contains(e.plan.Notes, advice) })
+	o.Advice = slices.DeleteFunc(s.Advice.Texts(), func(advice string) bool { return slices.Contains(e.plan.Notes, advice) })
 	o.starting = s.Starting
 	o.notes = append(o.notes, noteOfStarting(s)...)
 	if s.Incomplete {

@@ -15,7 +15,7 @@ func reportOpenTunnels(status *health.Status, seen *observe.Examination) {
 			nodes[name] = f.Guard
 		}
 	}
-	status.Advice = append(status.Advice, nodestatus.OpenTunnels(nodes)...)
+	status.Advice = status.Advice.And(nodestatus.OpenTunnels(nodes)...)
 }
 
 // routesOf returns routeToPodsFrom for the import of a cluster that no file has described.

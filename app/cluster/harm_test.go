@@ -128,10 +128,10 @@ func (c *scenario) run(command string) report {
 	result, err := c.invoke(command, in)
 	r := report{harm: w.harm, code: c.saw(result, err).code, text: c.saw(result, err).text}
 	if err != nil {
-		r.advice = app.Explain(err).Fix
+		r.advice = app.Explain(err).Fix.Texts()
 	} else {
 		for _, f := range result.Skipped {
-			r.advice = append(r.advice, f.Fix...)
+			r.advice = append(r.advice, f.Fix.Texts()...)
 		}
 	}
 	c.tell("%s, lost %q: exit code %d\n%s%s", command, in.Lost, r.code, r.text, strings.Join(c.Changes, "\n"))

@@ -35,7 +35,7 @@ func Reboot(ctx context.Context, in Input, o RebootOptions) (*Result, error) {
 	if ctx.Err() != nil {
 		fault.Exit = phases.CodeInterrupted
 	}
-	fault.Fixes = append(fault.Fixes, resume)
+	fault.Fixes = fault.Fixes.And(resume)
 	return nil, fault
 }
 

@@ -137,7 +137,7 @@ func TestStatusOfAnUnfinishedRecoveryAdvisesNothingElse(t *testing.T) {
 		s.killedBefore("renumber-pods", func() outcome { return s.goBackTo(from) })
 		r, err := cluster.Status(s.Context(), s.input())
 		s.saw(r, err).exits(1, "stopped by the recovery", "--allow-other-cluster --allow-data-loss")
-		equal(s, "the fixes of the split", r.Recovery.Fix, r.SplitFix)
+		equal(s, "the fixes of the split", r.Recovery.Fix.Texts(), r.SplitFix)
 		equal(s, "the findings", []phases.Finding{*r.Recovery}, r.Cluster.Findings)
 	})
 }

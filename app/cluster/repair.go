@@ -351,7 +351,7 @@ func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.
 		})
 		if err != nil {
 			fault := failure.AsFault(err)
-			r.Findings = append(r.Findings, phases.Finding{What: "the check could not run", Why: fault.Error(), Fix: fault.Fixes})
+			r.Findings = append(r.Findings, phases.Finding{What: "the check could not run", Why: fault.Error(), Fix: fault.Fixes.InWords()})
 		}
 	}
 }

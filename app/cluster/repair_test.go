@@ -21,7 +21,7 @@ const (
 func lostFile(file string, remedy nodeinfo.Remedy) nodeinfo.Damage {
 	return nodeinfo.Damage{
 		Kind: nodeinfo.KindFile, Thing: file, Condition: nodeinfo.Missing, Remedies: []nodeinfo.Remedy{remedy},
-		Fix: []string{"bring it back by hand"},
+		Fix: nodeinfo.Words("bring it back by hand"),
 	}
 }
 

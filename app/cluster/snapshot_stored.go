@@ -113,7 +113,7 @@ func listSnapshots(ctx context.Context, f *fleet.Fleet, s *Spec) *Snapshots {
 	slices.SortFunc(r.Snapshots, func(a, b StoredSnapshot) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host)) })
 	if err := problems.Err(); err != nil {
 		fault := failure.AsFault(err)
-		r.Problems = []phases.Finding{{What: "some snapshots may be missing from the list", Why: fault.Error(), Fix: fault.Fixes}}
+		r.Problems = []phases.Finding{{What: "some snapshots may be missing from the list", Why: fault.Error(), Fix: fault.Fixes.InWords()}}
 	}
 	return r
 }

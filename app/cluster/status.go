@@ -83,7 +83,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	if fault := in.unreachable(f, phases.CodeFailed); fault != nil {
 		r := &StatusResult{Hosts: in.hostsOf(f), Error: fault.Error(), unreachable: fault}
 		for _, h := range r.Hosts {
-			h.Problem, h.Fix = phases.Foreign(f.Silent[h.Name].Error()), fault.Fixes
+			h.Problem, h.Fix = phases.Foreign(f.Silent[h.Name].Error()), fault.Fixes.Texts()
 		}
 		return r, nil
 	}
@@ -132,10 +132,10 @@ func (in Input) judge(ctx context.Context, f *fleet.Fleet, seen *observe.Examina
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Explain(r.Damage, diagnosis.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
-		r.Cluster.Advice = append(r.Cluster.Advice, ignoredRegistries(seen.Hosts)...)
+		r.Cluster.Advice = r.Cluster.Advice.And(ignoredRegistries(seen.Hosts)...)
 		reportDefaults(r.Cluster, in.Spec, seen)
 		r.reportAgainstFile(ctx, f, seen)
-		r.Cluster.Advice = append(r.Cluster.Advice, runtimeFlaws(seen.Hosts)...)
+		r.Cluster.Advice = r.Cluster.Advice.And(runtimeFlaws(seen.Hosts)...)
 		r.markDown(f, in.Spec, seen.Silence)
 	}
 	if seen.Status != nil {
@@ -193,7 +193,7 @@ func (r *StatusResult) withAbsentBalancers(p survival.Picture, f *fleet.Fleet, s
 // addSplit puts a split in the place of the findings of the one side that was asked.
 func (r *StatusResult) addSplit(seen *observe.Examination) {
 	r.Split = seen.Split
-	r.SplitFix = seen.Obstacle.Fix
+	r.SplitFix = seen.Obstacle.Fix.Texts()
 	for _, h := range r.Hosts {
 		for _, side := range r.Split.Sides {
 			if slices.Contains(side.Hosts, h.Name) {
@@ -212,7 +212,7 @@ func (r *StatusResult) addSplit(seen *observe.Examination) {
 
 func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *HostStatus) (_ phases.Symptom, problem string) {
 	if err := f.Silent[h.Name]; err != nil {
-		if h.Fix = failure.AsFault(err).Fixes; len(h.Fix) == 0 {
+		if h.Fix = failure.AsFault(err).Fixes.Texts(); len(h.Fix) == 0 {
 			h.Fix = seen.Silence.Fixes([]string{h.Name}, "")
 		}
 		if !f.Answers(h.Name) {
@@ -327,7 +327,7 @@ func (r *StatusResult) printDetails(p *report.Printer) {
 		p.Line("no status of the cluster: %s", r.Error)
 		printDamage(p, r.Damage)
 		if r.Split != nil {
-			printFinding(p, "problem", phases.Finding{What: r.Split.What(), Why: r.Split.Error(), Fix: r.SplitFix})
+			printFinding(p, "problem", phases.Finding{What: r.Split.What(), Why: r.Split.Error(), Fix: nodeinfo.Words(r.SplitFix...)})
 		}
 	}
 	p.Line("")

@@ -25,7 +25,7 @@ func (r *StatusResult) reportAgainstFile(ctx context.Context, f *fleet.Fleet, se
 	}
 	for _, finding := range found {
 		if seen.IsChanging() {
-			r.Cluster.Advice = append(r.Cluster.Advice, finding.What+"; a command is at work, which may change that")
+			r.Cluster.Advice = r.Cluster.Advice.And(finding.What + "; a command is at work, which may change that")
 			continue
 		}
 		r.Cluster.Findings = append(r.Cluster.Findings, finding)

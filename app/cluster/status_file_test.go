@@ -91,7 +91,7 @@ func TestRolloutOfAFileIsNoAlarm(t *testing.T) {
 			noError(s, err)
 			isAlarm := slices.ContainsFunc(r.Cluster.Findings, func(f phases.Finding) bool { return f.Code == phases.CopiesDiffer })
 			equal(s, "an alarm", false, isAlarm)
-			wasAdvice = wasAdvice || strings.Contains(strings.Join(r.Cluster.Advice, "\n"), copiesDiffer)
+			wasAdvice = wasAdvice || strings.Contains(strings.Join(r.Cluster.Advice.Texts(), "\n"), copiesDiffer)
 		}
 		run.outcome().exits(0)
 		equal(s, "status has seen unequal copies", true, wasAdvice)

@@ -139,8 +139,8 @@ func TestNoFixOfAHostKeepsTheTermsOfNodeCommands(t *testing.T) {
 					continue
 				}
 				reworded++
-				fixes, _ := advice.Of("cp-1").Fixes(nodeinfo.Split(nodeinfo.Say(text), nodeinfo.Here.Run(text, "df").Then(text)))
-				for _, fix := range fixes {
+				fixes := advice.Of("cp-1").Fixes(nodeinfo.Offer(nodeinfo.Say(text), nodeinfo.Here.Run(text, "df").Then(text)))
+				for _, fix := range fixes.Texts() {
 					if term := nodeTerm(fix, isOfNodes); term != "" {
 						t.Errorf("%s: the operator would read %q in %q; list a new flag in advice/fields.go", path, term, fix)
 						break

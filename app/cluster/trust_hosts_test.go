@@ -177,17 +177,17 @@ func TestUntrustedHostGetsCommandsOnlyForItself(t *testing.T) {
 				fixes[i].After = strings.TrimPrefix(fixes[i].After, "hactl diff --host cp-1 evil")
 			}
 			damage := nodeinfo.Damage{Kind: nodeinfo.KindFile, Thing: "/etc/x", Condition: nodeinfo.Corrupt}
-			damage.Fix, damage.Actions = nodeinfo.Split(fixes...)
+			damage.Fix = nodeinfo.Offer(fixes...)
 			s.Machines[host].Damage = []nodeinfo.Damage{damage}
 			status, err := cluster.Status(s.Context(), in)
 			noError(s, err)
-			lines := status.Damage[0].Fix
+			lines := status.Damage[0].Fix.Texts()
 			s.Machines[host].Damage = nil
 			s.failOn(host, "node facts", phases.CodeFailed.Fault("it fails", nil).With(fixes...))
 			planned, err := cluster.Plan(s.Context(), in)
 			noError(s, err)
 			s.Before = nil
-			for _, line := range append(lines, planned.Skipped[0].Fix...) {
+			for _, line := range append(lines, planned.Skipped[0].Fix.Texts()...) {
 				if command := offered.FindString(line); command != "" && !strings.HasPrefix(command, "hactl cluster ssh "+host+" -- ") {
 					t.Errorf("seed %d: %s", seed, line)
 				}

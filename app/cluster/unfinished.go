@@ -33,7 +33,7 @@ func unfinished(seen *observe.Examination, except string) (list []nodeinfo.Actio
 func (r *StatusResult) addRecovery(seen *observe.Examination) {
 	r.Recovery = seen.Obstacle
 	if r.Split = seen.Split; r.Split != nil {
-		r.SplitFix = r.Recovery.Fix
+		r.SplitFix = r.Recovery.Fix.Texts()
 	}
 	for _, h := range r.Hosts {
 		h.Fix = nil
@@ -45,7 +45,6 @@ func (r *StatusResult) addRecovery(seen *observe.Examination) {
 		r.Cluster.Healthy = false
 		r.Cluster.Findings = []phases.Finding{*r.Recovery}
 		r.Cluster.Advice = nil
-		r.Cluster.Actions = nil
 	}
 }
 

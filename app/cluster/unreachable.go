@@ -54,7 +54,7 @@ func (in Input) unreachable(f *fleet.Fleet, code phases.Code) *phases.Fault {
 }
 
 func findingOf(f *phases.Fault) phases.Finding {
-	return phases.Finding{What: f.What, Why: f.Why.Error(), Fix: f.Fixes}
+	return phases.Finding{What: f.What, Why: f.Why.Error(), Fix: f.Fixes.InWords()}
 }
 
 // adviseOnSilentPlanes returns the advice for a lock that too few control planes hold.

@@ -57,7 +57,7 @@ func Status(ctx context.Context, a *app.App) (*StatusResult, error) {
 		if ring, err = atrest.Read(ctx, m.Host, r.File); errors.Is(err, atrest.ErrEdited) {
 			x := app.Explain(err)
 			r.Mode = atrest.Custom
-			r.find(x.What, x.Fix...)
+			r.find(x.What, x.Fix.Texts()...)
 		} else if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func Status(ctx context.Context, a *app.App) (*StatusResult, error) {
 }
 
 func (r *StatusResult) find(what string, fixes ...string) {
-	r.Findings = append(r.Findings, phases.Finding{What: what, Fix: fixes})
+	r.Findings = append(r.Findings, phases.Finding{What: what, Fix: nodeinfo.Words(fixes...)})
 }
 
 func (r *StatusResult) judge(ring atrest.Keyring, census encryption.Census) {
@@ -129,7 +129,7 @@ func (r *StatusResult) Text(w io.Writer) error {
 	for _, f := range r.Findings {
 		p.Line("")
 		p.Line("Needs attention: %s", f.What)
-		for _, fix := range f.Fix {
+		for _, fix := range f.Fix.Texts() {
 			p.Line("  fix: %s", fix)
 		}
 	}

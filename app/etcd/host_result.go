@@ -131,7 +131,7 @@ func (r *StatusResult) judge() {
 	add := func(format string, args ...any) { r.Problems = append(r.Problems, fmt.Sprintf(format, args...)) }
 	switch {
 	case r.Split != nil:
-		fixes, _ := nodeinfo.Split(r.Split.OnNodes()...)
+		fixes := nodeinfo.Fixes(r.Split.OnNodes()).Texts()
 		add("%s:\n%s\n%s", r.Split.What(), r.Split, strings.Join(fixes, "\n"))
 	case r.Error != "":
 		add("etcd cannot be asked: %s; see: systemctl status %s kubelet", r.Error, etcdmember.UnitName)
@@ -152,7 +152,7 @@ func (r *StatusResult) judge() {
 		}
 	}
 	for _, f := range r.LinkFindings() {
-		add("%s; %s", f.What, strings.Join(f.Fix, "; "))
+		add("%s; %s", f.What, strings.Join(f.Fix.Texts(), "; "))
 	}
 	if what, fix := r.Space(); what != "" {
 		add("%s; %s", what, strings.Join(fix, "; "))

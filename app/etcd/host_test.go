@@ -67,7 +67,7 @@ func TestEtcdHosts(t *testing.T) {
 		}
 
 		join := HostInput{Endpoints: []string{"10.0.0.31"}}
-		if x := app.Explain(errOf(Run(second, join))); !strings.Contains(strings.Join(x.Fix, "\n"), "--for-member etcd-2=10.0.0.32") {
+		if x := app.Explain(errOf(Run(second, join))); !strings.Contains(strings.Join(x.Fix.Texts(), "\n"), "--for-member etcd-2=10.0.0.32") {
 			t.Errorf("without certificates: %+v", x)
 		}
 		export := ExportInput{Directory: "/root/etcd-2", Member: "etcd-2=10.0.0.32"}

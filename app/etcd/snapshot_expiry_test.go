@@ -96,9 +96,9 @@ func TestKeylessTimerThatIsTurnedOffIsNotOverdue(t *testing.T) {
 		n.Host.SetService(timer, host.ServiceStatus{Exists: true, Active: isOn, Enabled: isOn})
 		n.now = n.now.Add(3 * KeylessEvery)
 		s := n.status()
-		isAdvised := strings.Contains(strings.Join(s.Advice, "\n"), "the latest backup is")
+		isAdvised := strings.Contains(strings.Join(s.Advice.Texts(), "\n"), "the latest backup is")
 		if s.Healthy == isOn || isAdvised == isOn {
-			t.Errorf("with a timer that is on (%t), status has %+v and %q", isOn, s.Findings, s.Advice)
+			t.Errorf("with a timer that is on (%t), status has %+v and %q", isOn, s.Findings, s.Advice.Texts())
 		}
 	}
 }

@@ -117,13 +117,13 @@ func TestKeylessTimerOnAFullDisk(t *testing.T) {
 	if name := n.runAfter(0); name != "" {
 		t.Errorf("%s is saved", name)
 	}
-	if s := n.status(); !s.Healthy || !strings.Contains(strings.Join(s.Advice, "\n"), "there is no backup") {
-		t.Errorf("status has %+v and %q", s.Findings, s.Advice)
+	if s := n.status(); !s.Healthy || !strings.Contains(strings.Join(s.Advice.Texts(), "\n"), "there is no backup") {
+		t.Errorf("status has %+v and %q", s.Findings, s.Advice.Texts())
 	}
 	freeKiB = 10 << 20
 	n.has(n.runAfter(time.Hour))
 	if s := n.status(); !s.Healthy || len(s.Advice) > 0 {
-		t.Errorf("status has %+v and %q", s.Findings, s.Advice)
+		t.Errorf("status has %+v and %q", s.Findings, s.Advice.Texts())
 	}
 }
 

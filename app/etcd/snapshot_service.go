@@ -28,7 +28,7 @@ func tryService(ctx context.Context, a *app.App, notify func(phases.Event)) (*Sn
 		notify(a.Warning(w))
 	}
 	if f := o.Failure; f != nil {
-		fault := o.Code.Fault("the timer is enabled, but its service fails: "+f.What, nil, f.Fix...)
+		fault := o.Code.Fault("the timer is enabled, but its service fails: "+f.What, nil, f.Fix.Texts()...)
 		if f.Why != "" {
 			fault.Why = errors.New(f.Why)
 		}
@@ -58,7 +58,7 @@ func SnapshotScheduleRun(ctx context.Context, a *app.App, in SnapshotScheduleInp
 		o.Saved, o.Verified, o.Problem = r.Saved, r.Verified, r.Problem
 	} else {
 		x := app.Explain(err)
-		o.Failure, o.Code = &phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix, Actions: x.Actions}, x.Code
+		o.Failure, o.Code = &phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix}, x.Code
 	}
 	unrecorded := a.RunOnServices(ctx, o.Phase(), app.OnlyWarnings(notify))
 	return r, cmp.Or(err, unrecorded, writeMetrics(context.WithoutCancel(ctx), a, in, o, notify))

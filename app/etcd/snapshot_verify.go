@@ -45,7 +45,7 @@ func verifySnapshot(ctx context.Context, a *app.App, t *snapshot.Rehearsal, chec
 				return nil
 			}
 			x := app.Explain(err)
-			return &phases.Finding{What: "hactl recover would refuse it: " + x.What, Why: x.Why, Fix: x.Fix, Actions: x.Actions}
+			return &phases.Finding{What: "hactl recover would refuse it: " + x.What, Why: x.Why, Fix: x.Fix}
 		}
 	}
 	if t.Program == "" && !nodefiles.Any(ctx, m.Host, nodefiles.KineSettings) { // a restore into SQL starts no etcd
@@ -99,7 +99,7 @@ func (r *SnapshotVerifyResult) Text(w io.Writer) error {
 		if f.Why != "" {
 			p.Line("    why  %s", f.Why)
 		}
-		for _, fix := range f.Fix {
+		for _, fix := range f.Fix.Texts() {
 			p.Line("    fix  %s", fix)
 		}
 	}

@@ -72,7 +72,8 @@ func TestUpkeepStacked(t *testing.T) {
 		}
 		before := size(t, w.Etcd)
 		_, err = Defrag(t.Context(), a, UpkeepInput{Choices: upkeep.Choices{Force: true}}, func(string) {}, func(phases.Event) {})
-		if x := app.Explain(err); x.Code != phases.CodeUnsafe || !strings.Contains(strings.Join(x.Fix, "\n"), "--allow-outage") || size(t, w.Etcd) != before {
+		if x := app.Explain(err); x.Code != phases.CodeUnsafe ||
+			!strings.Contains(strings.Join(x.Fix.Texts(), "\n"), "--allow-outage") || size(t, w.Etcd) != before {
 			t.Errorf("with a dead member: %+v", x)
 		}
 	})
@@ -88,7 +89,7 @@ func TestMemberNeedsNoDefaultRoute(t *testing.T) {
 			t.Errorf("%+v, %v", list, err)
 		}
 		_, err := Members(t.Context(), withoutRoute(apptest.NewWorld(t).Ports()), HostInput{})
-		if x := app.Explain(err); x.Code != phases.CodeUsage || !strings.HasSuffix(x.Fix[0], ": --advertise-address") {
+		if x := app.Explain(err); x.Code != phases.CodeUsage || !strings.HasSuffix(x.Fix.Texts()[0], ": --advertise-address") {
 			t.Errorf("without a member: %+v", x)
 		}
 	})

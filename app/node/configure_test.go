@@ -118,7 +118,7 @@ func TestReadSettingsRefuses(t *testing.T) {
 		if !is {
 			t.Fatalf("%q: %v", text, err)
 		}
-		if said := fault.Error() + strings.Join(fault.Fixes, " "); !strings.Contains(said, want) || strings.Contains(said, "password") {
+		if said := fault.Error() + strings.Join(fault.Fixes.Texts(), " "); !strings.Contains(said, want) || strings.Contains(said, "password") {
 			t.Errorf("%q: %s; want %q", text, said, want)
 		}
 	}

@@ -103,7 +103,7 @@ func (r *DrainForecast) Text(w io.Writer) error {
 		if f.Why != "" {
 			p.Line("  why    %s", f.Why)
 		}
-		for _, fix := range f.Fix {
+		for _, fix := range f.Fix.Texts() {
 			p.Line("  fix    %s", fix)
 		}
 	}
@@ -131,7 +131,7 @@ func ForecastDrain(ctx context.Context, a *app.App, in DrainInput) (*DrainForeca
 		if fault == nil {
 			continue
 		}
-		finding := phases.Finding{What: fault.What, Fix: fault.Fixes, Actions: fault.Actions}
+		finding := phases.Finding{What: fault.What, Fix: fault.Fixes}
 		if fault.Why != nil {
 			finding.Why = fault.Why.Error()
 		}

@@ -99,7 +99,7 @@ func TestNodeRemoveRefuses(t *testing.T) {
 				if err == nil {
 					t.Fatalf("%s: no error", c.reason)
 				}
-				if x := app.Explain(err); x.Code != c.code || !strings.Contains(strings.Join(x.Fix, "\n"), c.fix) {
+				if x := app.Explain(err); x.Code != c.code || !strings.Contains(strings.Join(x.Fix.Texts(), "\n"), c.fix) {
 					t.Errorf("%s: %v\ncode %d, want %d and %q", c.reason, x, x.Code, c.code, c.fix)
 				}
 				if n := w.Changes.Load() - changes; n > 0 {

@@ -109,7 +109,7 @@ func (r *ServicesResult) Text(w io.Writer) error {
 	for _, f := range r.Services.Findings() {
 		p.Line("")
 		p.Line("%s", f.What)
-		for _, fix := range f.Fix {
+		for _, fix := range f.Fix.Texts() {
 			p.Line("    fix  %s", fix)
 		}
 	}

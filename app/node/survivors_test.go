@@ -185,7 +185,7 @@ func (o *others) stop(t *testing.T, flag string) (fixes []string) {
 			return
 		}
 		refused(t, err, phases.CodeUnsafe, "")
-		fixes = app.Explain(err).Fix
+		fixes = app.Explain(err).Fix.Texts()
 		kubelet, _ := w.Host.Services().Status(t.Context(), config.KubeletUnit)
 		members, _ := w.Etcd.Members(t.Context())
 		if !kubelet.Active || len(members) != 3 || !nodefiles.Any(t.Context(), w.Host, nodefiles.Conf("admin.conf")) {

@@ -113,7 +113,8 @@ func TestATakenPortGetsNoRemedy(t *testing.T) {
 		m.Host.Handle("ss", func([]string) ([]byte, error) {
 			return []byte(`LISTEN 0 5 *:10250 *:* users:(("agent",pid=77,fd=3))`), nil
 		})
-		if d := m.diagnose(); len(d) != 1 || len(d[0].Remedies) > 0 || len(d[0].Fix) != 1 || !strings.Contains(d[0].Fix[0], "agent (process 77)") {
+		if d := m.diagnose(); len(d) != 1 || len(d[0].Remedies) > 0 || len(d[0].Fix) != 1 ||
+			!strings.Contains(d[0].Fix.Texts()[0], "agent (process 77)") {
 			m.T.Errorf("with a taken port: %+v", d)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -27,7 +28,7 @@ func (x *session) balancerPortCheck() check {
 			findings, advice = portRivals(ctx, api, nodes, x.limit)
 			return findings
 		},
-		report: func(_ context.Context, s *health.Status) { s.Advice = append(s.Advice, advice...) },
+		report: func(_ context.Context, s *health.Status) { s.Advice = s.Advice.And(advice...) },
 	}
 }
 
@@ -56,7 +57,7 @@ func portRivals(ctx context.Context, api kube.API, nodes []health.Node, limit ti
 				What: fmt.Sprintf("these pods have the load balancer's port %d as a hostPort: %s",
 					port, phases.Foreign(report.Names(diverting, report.Most))),
 				Why: "they get the API's connections while their control plane holds the virtual address",
-				Fix: []string{fix},
+				Fix: nodeinfo.Words(fix),
 			})
 		}
 	}

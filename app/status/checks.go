@@ -83,7 +83,7 @@ func adviceCheck(read func(context.Context, kube.API) []string) check {
 			advice = read(ctx, api)
 			return nil
 		},
-		report: func(_ context.Context, s *health.Status) { s.Advice = append(s.Advice, advice...) },
+		report: func(_ context.Context, s *health.Status) { s.Advice = s.Advice.And(advice...) },
 	}
 }
 

@@ -33,7 +33,7 @@ func (d *diagnosis) search(ctx context.Context) {
 func (d *diagnosis) reportLate(_ context.Context, s *health.Status) {
 	if d.timedOut {
 		s.Incomplete = true
-		s.Advice = append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
+		s.Advice = s.Advice.And("the search for damage has not ended in time; give it more: --timeout 15s")
 	}
 }
 

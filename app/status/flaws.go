@@ -29,7 +29,7 @@ func (x *session) reportEtcdFlaws(_ context.Context, s *health.Status) {
 	for _, m := range s.Etcd.Members {
 		versions[m.Name] = m.Version
 	}
-	s.Advice = append(s.Advice, flaws.Advice(release.EtcdServer, versions, x.m.Now(), func(cure string) string {
+	s.Advice = s.Advice.And(flaws.Advice(release.EtcdServer, versions, x.m.Now(), func(cure string) string {
 		if s.Etcd.External {
 			return "upgrade it to " + cure + ": for hactl's etcd hosts, " + flaws.InFile(release.EtcdServer, cure)
 		}
@@ -80,7 +80,7 @@ func (x *session) runtimeFlawsCheck() check {
 			hosts["this node"] = machine.Survey(ctx)
 		},
 		report: func(_ context.Context, s *health.Status) {
-			s.Advice = append(s.Advice, flaws.OfHosts(hosts, x.m.Now(), flaws.OnNode)...)
+			s.Advice = s.Advice.And(flaws.OfHosts(hosts, x.m.Now(), flaws.OnNode)...)
 		},
 	}
 }

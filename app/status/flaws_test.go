@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/podnetwork"
 )
@@ -21,17 +22,17 @@ func TestFlawsAreAdviceWithTheirCure(t *testing.T) {
 		if err := w.API.Set(flannel); err != nil {
 			t.Fatal(err)
 		}
-		s := &health.Status{Report: &health.Report{}, Advice: x.podNetworkFlaws(t.Context(), w.API)}
+		s := &health.Status{Report: &health.Report{}, Advice: nodeinfo.Words(x.podNetworkFlaws(t.Context(), w.API)...)}
 		s.Etcd.Members = []health.Member{{Name: "cp-1", Version: "3.6.8"}, {Name: "cp-2", Version: "3.6.14"}, {Name: "cp-3"}}
 		x.reportEtcdFlaws(t.Context(), s)
 		s.Etcd.External = true
 		x.reportEtcdFlaws(t.Context(), s)
-		if len(s.Advice) != 3 || len(s.Findings) > 0 || !strings.HasPrefix(s.Advice[1], "etcd 3.6.8 on cp-1 does not") {
-			t.Fatalf("advice: %q; findings: %v", s.Advice, s.Findings)
+		if len(s.Advice) != 3 || len(s.Findings) > 0 || !strings.HasPrefix(s.Advice.Texts()[1], "etcd 3.6.8 on cp-1 does not") {
+			t.Fatalf("advice: %q; findings: %v", s.Advice.Texts(), s.Findings)
 		}
 		for i, cure := range []string{"software: {flannel: v0.29.0}", "etcd: {local: {imageTag: 3.6.18-0}}", "software: {etcd: 3.6.18}"} {
-			if !strings.Contains(s.Advice[i], cure) {
-				t.Errorf("%q lacks %q", s.Advice[i], cure)
+			if !strings.Contains(s.Advice.Texts()[i], cure) {
+				t.Errorf("%q lacks %q", s.Advice.Texts()[i], cure)
 			}
 		}
 	})

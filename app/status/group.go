@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
@@ -22,7 +23,7 @@ func (x *session) groupCheck() check {
 			}
 			file, _ := x.m.Host.ReadFile(ctx, vrrp.ConfigFile) // HasRival has read it, too
 			c := vrrp.Complaint(s.Node, vrrp.Configured(file).ID, "loadBalancer.routerID")
-			s.Findings = append(s.Findings, phases.Finding{Code: phases.RouterIDClash, What: c.What, Why: c.Why, Fix: []string{c.Fix}})
+			s.Findings = append(s.Findings, phases.Finding{Code: phases.RouterIDClash, What: c.What, Why: c.Why, Fix: nodeinfo.Words(c.Fix)})
 		},
 	}
 }

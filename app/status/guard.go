@@ -36,12 +36,12 @@ func guardCheck() check {
 		},
 		report: func(_ context.Context, s *health.Status) {
 			if pod.version != "" {
-				s.Advice = append(s.Advice, missingGuards(pod.settings, pod.version, s.Origin)...)
+				s.Advice = s.Advice.And(missingGuards(pod.settings, pod.version, s.Origin)...)
 			}
 			s.ServiceRangesChanged = pod.rangesChanged
 			if pod.rangesChanged {
-				s.Advice = append(s.Advice, "the ServiceCIDRs have changed, and machines outside the cluster can route to the ClusterIPs "+
-					"of an added one; apply the file, or run "+updateOf(pod.version))
+				s.Advice = s.Advice.And("the ServiceCIDRs have changed, and machines outside the cluster can route to the ClusterIPs " +
+					"of an added one; apply the file, or run " + updateOf(pod.version))
 			}
 		},
 	}
@@ -72,7 +72,7 @@ func missingGuards(have vxlanguard.Settings, version string, origin defaults.Ori
 
 // reportOpenTunnel speaks only of this node. hactl cluster asks each host itself.
 func (x *session) reportOpenTunnel(ctx context.Context, s *health.Status) {
-	s.Advice = append(s.Advice, OpenTunnels(map[string]nodeinfo.Guard{"this node": x.m.Guard(ctx)})...)
+	s.Advice = s.Advice.And(OpenTunnels(map[string]nodeinfo.Guard{"this node": x.m.Guard(ctx)})...)
 }
 
 // OpenTunnels advises of the nodes whose flannel admits any sender on purpose.

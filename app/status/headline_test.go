@@ -104,9 +104,9 @@ func TestStatusIsIncompleteWithoutAllPods(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		advisesPatience := strings.Contains(strings.Join(s.Advice, "\n"), "hactl status --timeout")
+		advisesPatience := strings.Contains(strings.Join(s.Advice.Texts(), "\n"), "hactl status --timeout")
 		if !s.Incomplete || !advisesPatience || s.Code() != 0 {
-			t.Errorf("incomplete: %v, exit code %d, advice %q, findings %v", s.Incomplete, s.Code(), s.Advice, s.Findings)
+			t.Errorf("incomplete: %v, exit code %d, advice %q, findings %v", s.Incomplete, s.Code(), s.Advice.Texts(), s.Findings)
 		}
 	})
 }
@@ -129,10 +129,10 @@ func TestStatusSaysWhyItCannotListThePods(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		advice := strings.Join(s.Advice, "\n")
+		advice := strings.Join(s.Advice.Texts(), "\n")
 		blamesTime := s.Incomplete || strings.Contains(advice, "--timeout")
 		if !strings.Contains(advice, "pods is forbidden") || blamesTime || s.Code() != 0 {
-			t.Errorf("incomplete: %v, exit code %d, advice %q, findings %v", s.Incomplete, s.Code(), s.Advice, s.Findings)
+			t.Errorf("incomplete: %v, exit code %d, advice %q, findings %v", s.Incomplete, s.Code(), s.Advice.Texts(), s.Findings)
 		}
 	})
 }

@@ -49,11 +49,11 @@ func (k keyState) addTo(s *health.Status) {
 	s.Rotation = k.rotation
 	switch {
 	case k.err != nil:
-		s.Advice = append(s.Advice, "it is not known whether keys are being rotated: "+phases.Foreign(k.err.Error()))
+		s.Advice = s.Advice.And("it is not known whether keys are being rotated: " + phases.Foreign(k.err.Error()))
 	case k.rotation != nil:
 		stage, next := rotation.Describe(*k.rotation)
-		s.Advice = append(s.Advice, stage+" "+next)
+		s.Advice = s.Advice.And(stage + " " + next)
 	case k.wish != "":
-		s.Advice = append(s.Advice, k.wish)
+		s.Advice = s.Advice.And(k.wish)
 	}
 }

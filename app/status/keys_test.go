@@ -19,7 +19,7 @@ func TestStatusShowsRotation(t *testing.T) {
 		}
 		s, err := Status(t.Context(), &app.App{Ports: w.Ports()}, Input{})
 		const want = `stage "trust" (1 of 2). Next, on cp-1, cp-3: hactl certs rotate-ca`
-		if err != nil || !s.Healthy || s.Rotation == nil || !strings.Contains(strings.Join(s.Advice, "\n"), want) {
+		if err != nil || !s.Healthy || s.Rotation == nil || !strings.Contains(strings.Join(s.Advice.Texts(), "\n"), want) {
 			t.Errorf("%+v, %v", s, err)
 		}
 	})

@@ -107,13 +107,14 @@ func (l *hostLoss) report(_ context.Context, s *health.Status) {
 	addNodeDNS(s, l.dns)
 	if l.dnsLate && !s.Incomplete {
 		s.Incomplete = true
-		s.Advice = append(s.Advice, "the check of DNS has not ended in time; give it more: --timeout 15s")
+		s.Advice = s.Advice.And("the check of DNS has not ended in time; give it more: --timeout 15s")
 	}
 	if l.podsErr != nil {
-		s.Advice = append(s.Advice, "what the loss of a host costs is unknown, because the pods cannot be listed: "+phases.Foreign(l.podsErr.Error()))
+		s.Advice = s.Advice.And("what the loss of a host costs is unknown, because the pods cannot be listed: " +
+			phases.Foreign(l.podsErr.Error()))
 	}
 	if c := cmp.Or(l.cluster, &config.Cluster{}); failover.LevelOf(c) == failover.Kubelets {
-		s.Advice = append(s.Advice, "a change of failover is only half done; to finish it, apply the configuration again")
+		s.Advice = s.Advice.And("a change of failover is only half done; to finish it, apply the configuration again")
 	}
 	for _, host := range slices.Concat(s.SilentPlanes(), l.silent) {
 		s.MarkDown(host, l.pods.Exposures[host])

@@ -28,6 +28,6 @@ func addNodeDNS(s *health.Status, dns *nodeinfo.NodeDNS) {
 		}
 	}
 	if dns.LeftOut != "" && len(dns.Collisions) == 0 {
-		s.Advice = append(s.Advice, failover.NoDNS(dns.LeftOut))
+		s.Advice = s.Advice.And(failover.NoDNS(dns.LeftOut))
 	}
 }

@@ -15,7 +15,7 @@ func TestACollisionNeedsAttentionOnlyWithThePods(t *testing.T) {
 		dns.Collisions = []nodeinfo.DNSCollision{collision}
 		s := &health.Status{}
 		addNodeDNS(s, &dns)
-		said := fmt.Sprint(s.Findings, s.Advice)
+		said := fmt.Sprint(s.Findings, s.Advice.Texts())
 		if (len(s.Findings) > 0) != dns.Installed || strings.Count(said, collision.Effect) != 1 || !strings.Contains(said, collision.Command) {
 			t.Errorf("installed: %t: %s", dns.Installed, said)
 		}

@@ -38,7 +38,7 @@ func addOutdatedPods(s *health.Status, list []nodeinfo.OutdatedPods) {
 	for _, pods := range list {
 		what := "the pods of " + pods.DaemonSet + " are outdated on " + phases.Foreign(report.Names(pods.Nodes, report.Most))
 		if !pods.Stalled {
-			s.Advice = append(s.Advice, what+"; Kubernetes is replacing them")
+			s.Advice = s.Advice.And(what + "; Kubernetes is replacing them")
 			continue
 		}
 		f := phases.Finding{Code: phases.RolloutStalled, What: what, Why: "their rollout waits for nodes that are not Ready"}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -39,6 +40,6 @@ func proxyFindings(r *health.Report, proxy func(*http.Request) (*url.URL, error)
 	return []phases.Finding{{
 		Code: phases.ProxyInterferes,
 		What: "requests to the API go through the proxy " + through + ", and fail",
-		Fix:  []string{"add " + strings.Join(slices.Compact(hosts), ",") + " to NO_PROXY, or unset HTTPS_PROXY and https_proxy"},
+		Fix:  nodeinfo.Words("add " + strings.Join(slices.Compact(hosts), ",") + " to NO_PROXY, or unset HTTPS_PROXY and https_proxy"),
 	}}
 }

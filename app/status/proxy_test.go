@@ -24,7 +24,7 @@ func TestProxyFindings(t *testing.T) {
 		if got := proxyFindings(s.Report, http.ProxyURL(nil)); got != nil {
 			t.Errorf("no proxy: %v", got)
 		}
-		if got := proxyFindings(s.Report, proxy); len(got) != 1 || !strings.Contains(got[0].Fix[0], "10.0.0.11") {
+		if got := proxyFindings(s.Report, proxy); len(got) != 1 || !strings.Contains(got[0].Fix.Texts()[0], "10.0.0.11") {
 			t.Errorf("got %v, want the address for NO_PROXY", got)
 		}
 	})

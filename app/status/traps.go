@@ -48,7 +48,7 @@ func (x *session) reportTraps(ctx context.Context, s *health.Status) {
 	for _, dir := range []string{named, config.DefaultEtcdDir} {
 		info, _ := files.Stat(ctx, dir)
 		if used != "" && path.Clean(dir) != used && !info.Link && nodefiles.Any(ctx, files, nodefiles.WAL(dir)) {
-			s.Advice = append(s.Advice, "etcd uses "+used+", and "+dir+" holds etcd data, too. "+
+			s.Advice = s.Advice.And("etcd uses " + used + ", and " + dir + " holds etcd data, too. " +
 				"Check which one etcd.local.dataDir names before kubeadm upgrades this node.")
 			return
 		}
@@ -71,13 +71,13 @@ func inSystem(name string) metav1.ObjectMeta {
 func finding(err error) phases.Finding {
 	x := app.Explain(err)
 	what := strings.TrimSuffix(x.What+": "+phases.Foreign(x.Why), ": ") // scripts read the cause from it
-	return phases.Finding{Code: phases.ConfigUnusable, What: what, Fix: x.Fix, Actions: x.Actions}
+	return phases.Finding{Code: phases.ConfigUnusable, What: what, Fix: x.Fix}
 }
 
 // reportRegistries advises if containerd does not use hactl's settings. hactl cluster asks each host itself.
 func (x *session) reportRegistries(ctx context.Context, s *health.Status) {
 	if why := registries.Ignored(ctx, x.m.Host, x.m.Programs); why != "" {
-		s.Advice = append(s.Advice, why)
+		s.Advice = s.Advice.And(why)
 	}
 }
 

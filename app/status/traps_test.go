@@ -73,7 +73,7 @@ func TestEditedCluster(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := fmt.Sprint(r.Findings, r.Advice); r.Healthy != c.healthy || !strings.Contains(got, want) {
+			if got := fmt.Sprint(r.Findings, r.Advice.Texts()); r.Healthy != c.healthy || !strings.Contains(got, want) {
 				t.Errorf("healthy: %t, want %q in %s", r.Healthy, want, got)
 			}
 		})

@@ -58,7 +58,7 @@ func TestCommandsNameAStaleCopyOfAdminConf(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		said = strings.Join(s.Advice, "\n")
+		said = strings.Join(s.Advice.Texts(), "\n")
 		names("status", true, nil)
 	})
 }

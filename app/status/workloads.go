@@ -64,7 +64,7 @@ func (x *session) policiesCheck() check {
 			s.PolicyEnforcer = found.Other
 			s.Starting = append(s.Starting, found.Starting...)
 			s.Findings = append(s.Findings, found.Findings...)
-			s.Advice = append(s.Advice, found.Advice...)
+			s.Advice = s.Advice.And(found.Advice...)
 		},
 	}
 }

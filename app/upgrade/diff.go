@@ -226,7 +226,7 @@ type DiffResult struct {
 
 func (r *DiffResult) addProblem(err error) {
 	x := app.Explain(err)
-	r.Problems = append(r.Problems, phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix, Actions: x.Actions})
+	r.Problems = append(r.Problems, phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix})
 }
 
 // Code is 1 if something differs.
@@ -245,7 +245,7 @@ func (r *DiffResult) Text(w io.Writer) error {
 	for _, f := range r.Problems {
 		p.Line("")
 		p.Line("Not compared: %s", strings.TrimSuffix(f.What+": "+f.Why, ": "))
-		for _, fix := range f.Fix {
+		for _, fix := range f.Fix.Texts() {
 			p.Line("  %s", fix)
 		}
 	}

@@ -223,7 +223,7 @@ func newEndpointCheck(m *app.Machine, c *config.Init) phases.Check {
 		}
 		var errs []error
 		for _, f := range r.Problems {
-			errs = append(errs, phases.CodePreflight.Fault(f.What, errors.New(f.Why), f.Fix...))
+			errs = append(errs, phases.CodePreflight.Fault(f.What, errors.New(f.Why), f.Fix.Texts()...))
 		}
 		return errors.Join(errs...)
 	}}

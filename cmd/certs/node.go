@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -39,7 +40,10 @@ func (f *certsFlags) input(h *cli.Program, r render.Renderer) (in certs.Node, er
 	}
 	if f.address != "" {
 		if in.Address, err = netip.ParseAddr(f.address); err != nil {
-			return in, &phases.Fault{What: "--apiserver-advertise-address is not an address", Why: err, Fixes: []string{"write it as 10.0.0.12"}, Exit: phases.CodeUsage}
+			return in, &phases.Fault{
+				What: "--apiserver-advertise-address is not an address", Why: err,
+				Fixes: nodeinfo.Words("write it as 10.0.0.12"), Exit: phases.CodeUsage,
+			}
 		}
 	}
 	if f.config != "" {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -110,7 +111,7 @@ func (h *Program) Renderer(c *cobra.Command, format string) (render.Renderer, er
 
 // Usage returns the fault of a wrong command line.
 func Usage(what string, fixes ...string) error {
-	return &phases.Fault{What: what, Fixes: fixes, Exit: phases.CodeUsage}
+	return &phases.Fault{What: what, Fixes: nodeinfo.Words(fixes...), Exit: phases.CodeUsage}
 }
 
 // Use makes the input of a use case and runs it.
@@ -134,7 +135,7 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 		}
 		if err != nil {
 			x := h.withUnfinished(c, h.Explain(err), began)
-			x.Fix = append(h.pointToCluster(c, x), x.Fix...)
+			x.Fix = nodeinfo.Words(h.pointToCluster(c, x)...).With(x.Fix...)
 			r.Error(x)
 			return &ShownError{Code: x.Code}
 		}
@@ -158,8 +159,8 @@ func (h *Program) withUnfinished(c *cobra.Command, x app.Explanation, began time
 		return x
 	}
 	for _, a := range app.UnfinishedHints(c.Context(), h.App.Host, c.CommandPath(), x.Code, began) {
-		if !strings.Contains(strings.Join(x.Fix, "\n"), cmp.Or(a.Command, a.Text)) {
-			x.Fix, x.Actions = append(x.Fix, a.String()), append(x.Actions, a)
+		if !strings.Contains(strings.Join(x.Fix.Texts(), "\n"), cmp.Or(a.Command, a.Text)) {
+			x.Fix = x.Fix.With(a)
 		}
 	}
 	return x

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/viper"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
@@ -95,7 +96,10 @@ func loadSettings(file string) (*viper.Viper, error) {
 		err = v.ReadConfig(bytes.NewReader(data))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return v, &phases.Fault{What: file + " cannot be read", Why: err, Fixes: []string{"write lines such as: node-name: cp-1"}, Exit: phases.CodeUsage}
+		return v, &phases.Fault{
+			What: file + " cannot be read", Why: err,
+			Fixes: nodeinfo.Words("write lines such as: node-name: cp-1"), Exit: phases.CodeUsage,
+		}
 	}
 	return v, nil
 }

@@ -70,7 +70,7 @@ func unskippable[S any](field string, names []string, all []phases.Phase[S]) (li
 		if _, err := app.Options(all, nil, []string{name}, nil, nil); err != nil {
 			x := app.Explain(err)
 			list = append(list, config.Problem{
-				Path: fmt.Sprintf("%s[%d]", field, i), What: x.What, Fix: strings.Join(x.Fix, "; "),
+				Path: fmt.Sprintf("%s[%d]", field, i), What: x.What, Fix: strings.Join(x.Fix.Texts(), "; "),
 			})
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -24,9 +25,15 @@ type resultLine struct {
 }
 
 type errorLine struct {
-	Type string `json:"type"`
-	app.Explanation
-	Version int `json:"schemaVersion"`
+	Type    string            `json:"type"`
+	What    string            `json:"what"`
+	Phase   string            `json:"phase,omitempty"`
+	Why     string            `json:"why,omitempty"`
+	Fix     []string          `json:"fix,omitempty"`
+	Code    phases.Code       `json:"code"`
+	Reason  string            `json:"reason,omitempty"`
+	Actions []nodeinfo.Action `json:"actions,omitempty"`
+	Version int               `json:"schemaVersion"`
 }
 
 type eventLine struct {
@@ -67,7 +74,10 @@ func (j *jsonLines) Result(r Result) error {
 }
 
 func (j *jsonLines) Error(x app.Explanation) {
-	_ = j.write(errorLine{"error", x, SchemaVersion})
+	_ = j.write(errorLine{
+		Type: "error", What: x.What, Phase: x.Phase, Why: x.Why, Code: x.Code, Reason: x.Reason,
+		Fix: x.Fix.Texts(), Actions: x.Fix.Commands(), Version: SchemaVersion,
+	})
 }
 
 func (j *jsonLines) write(v any) error {

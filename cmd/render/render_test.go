@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -94,7 +95,7 @@ func TestRenderers(t *testing.T) {
 	explanation := app.Explanation{
 		What: "kube-apiserver does not stay up", Phase: "control-plane/wait",
 		Why:  "kube-apiserver ended 3 times; its last lines:\n  bind: address already in use",
-		Fix:  []string{"free the port: ss -ltnp", "then run the same command again"},
+		Fix:  nodeinfo.Words("free the port: ss -ltnp", "then run the same command again"),
 		Code: phases.CodeFailed,
 	}
 	cases := map[string]struct {

@@ -2,8 +2,8 @@ package nodeinfo
 
 import "strings"
 
-// Action is a fix with a command, as data. Its String is among the fixes beside it, where hactl
-// cluster replaces it by a line for the operator's machine.
+// Action is a fix with a command, as data, or one in words only. hactl cluster replaces its command by a line
+// for the operator's machine.
 type Action struct {
 	// Text says what the command is for, and may be "". No decision depends on it.
 	Text string `json:"text,omitempty"`
@@ -112,31 +112,4 @@ func join(first, separator, second string) string {
 		return first + second
 	}
 	return first + separator + second
-}
-
-// Split returns the text of each fix, and the actions of those that have a command.
-func Split(list ...Action) (fixes []string, actions []Action) {
-	for _, a := range list {
-		fixes = append(fixes, a.String())
-		if a.Command != "" {
-			actions = append(actions, a)
-		}
-	}
-	return fixes, actions
-}
-
-// Pair is the reverse of Split. It leaves out actions that belong to none of the fixes.
-func Pair(fixes []string, actions []Action) (list []Action) {
-	byText := map[string][]Action{}
-	for _, a := range actions {
-		byText[a.String()] = append(byText[a.String()], a)
-	}
-	for _, fix := range fixes {
-		a := Say(fix)
-		if same := byText[fix]; len(same) > 0 {
-			a, byText[fix] = same[0], same[1:]
-		}
-		list = append(list, a)
-	}
-	return list
 }

@@ -25,9 +25,7 @@ type Damage struct {
 	// Tried says what has become of the remedies that a repair has applied in vain.
 	Tried []string `json:"tried,omitempty"`
 	// Fix is what the user can do if no remedy helps.
-	Fix []string `json:"fix,omitempty"`
-	// Actions are those of the fixes that have a command.
-	Actions []Action `json:"actions,omitempty"`
+	Fix Fixes `json:"fix,omitempty"`
 	// Breaks names the units and static pods that do not work because of it, or has AnyPod.
 	Breaks []string `json:"breaks,omitempty"`
 	// Addon is coredns or kube-proxy for an object of that addon.
@@ -36,6 +34,18 @@ type Damage struct {
 	Doubtful bool `json:"doubtful,omitempty"`
 	// Latent marks a setting that does no harm until it is loaded.
 	Latent bool `json:"latent,omitempty"`
+}
+
+// MarshalJSON derives the fields "fix" and "actions" from Fix.
+func (d Damage) MarshalJSON() ([]byte, error) {
+	type fields Damage
+	return EncodeFixes(fields(d), "fix", d.Fix)
+}
+
+// UnmarshalJSON is the reverse of MarshalJSON.
+func (d *Damage) UnmarshalJSON(data []byte) error {
+	type fields Damage
+	return DecodeFixes(data, (*fields)(d), &d.Fix)
 }
 
 // AnyPod stands for all pods of a host among what damage breaks.

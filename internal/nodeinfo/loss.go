@@ -43,9 +43,20 @@ type DownHost struct {
 	Unmanaged []string `json:"unmanagedPods,omitempty"`
 	// StayOff is the advice for a host that must not return with its data, "" for any other.
 	StayOff string `json:"stayOff,omitempty"`
-	// Fix says how to release the held pods. Actions are those fixes that have a command.
-	Fix     []string `json:"fix,omitempty"`
-	Actions []Action `json:"actions,omitempty"`
+	// Fix says how to release the held pods.
+	Fix Fixes `json:"fix,omitempty"`
+}
+
+// MarshalJSON derives the fields "fix" and "actions" from Fix.
+func (d DownHost) MarshalJSON() ([]byte, error) {
+	type fields DownHost
+	return EncodeFixes(fields(d), "fix", d.Fix)
+}
+
+// UnmarshalJSON is the reverse of MarshalJSON.
+func (d *DownHost) UnmarshalJSON(data []byte) error {
+	type fields DownHost
+	return DecodeFixes(data, (*fields)(d), &d.Fix)
 }
 
 // UnreadyWorkload is a workload with pods, of which none is ready.

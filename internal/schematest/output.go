@@ -11,6 +11,8 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // Output returns the schema of what encoding/json writes for a T. It allows further
@@ -36,6 +38,10 @@ func output(t reflect.Type) *Schema {
 		return &Schema{Type: "integer", Description: "nanoseconds"}
 	case t == reflect.TypeFor[metav1.Duration]():
 		return &Schema{Type: "string"}
+	case t == reflect.TypeFor[nodeinfo.Fixes]():
+		return Output[[]string]()
+	case t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), isFixes):
+		return withActions(t)
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()):
 		panic(t.String() + " has its own JSON encoding: add it to package schematest")
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextMarshaler]()):
@@ -86,6 +92,28 @@ func object(t reflect.Type) *Schema {
 		if !same[0].optional {
 			s.Required = append(s.Required, name)
 		}
+	}
+	return s
+}
+
+// isFixes reports whether a field is a list of fixes that encodes only their texts.
+func isFixes(f reflect.StructField) bool {
+	isList := f.Type.Name() != "" && f.Type.ConvertibleTo(reflect.TypeFor[nodeinfo.Fixes]())
+	return isList && f.IsExported() && f.Tag.Get("json") != "-"
+}
+
+// withActions is object for a struct with a list of fixes. It panics unless the struct has a JSON method of its own:
+// without one it loses its actions, and with that of a struct which it embeds, its other fields.
+func withActions(t reflect.Type) *Schema {
+	s := object(t)
+	s.Properties["actions"] = newField("actions", reflect.TypeFor[[]nodeinfo.Action](), []string{"omitempty"}).schema
+	var written map[string]json.RawMessage
+	if zero, ok := reflect.TypeAssert[json.Marshaler](reflect.Zero(t)); ok {
+		data, _ := zero.MarshalJSON()
+		_ = json.Unmarshal(data, &written)
+	}
+	if !slices.Equal(slices.Sorted(maps.Keys(written)), s.Required) {
+		panic(t.String() + " has fixes: encode it with nodeinfo.EncodeFixes")
 	}
 	return s
 }

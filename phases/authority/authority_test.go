@@ -226,7 +226,7 @@ func TestRefused(t *testing.T) {
 			before := fmt.Sprint(h.Changes())
 			_, err := cl.run(task)
 			var fault *phases.Fault
-			if !errors.As(err, &fault) || fault.Code() != c.code || !strings.Contains(err.Error()+strings.Join(fault.Fixes, " "), c.says) {
+			if !errors.As(err, &fault) || fault.Code() != c.code || !strings.Contains(err.Error()+strings.Join(fault.Fixes.Texts(), " "), c.says) {
 				t.Errorf("%s: %v", c.reason, err)
 			}
 			if after := fmt.Sprint(h.Changes()); after != before {

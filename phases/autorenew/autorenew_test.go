@@ -152,7 +152,8 @@ func TestEndingCA(t *testing.T) {
 		r := &autorenew.Run{Host: h, Node: "cp-1", CertDir: pki, API: api, Now: time.Now}
 		err = phases.Run(t.Context(), autorenew.RunPhases(), r, phases.Options{})
 		var fault *phases.Fault
-		if (err != nil) != (says != "") || err != nil && (!errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes, " "), says)) {
+		if (err != nil) != (says != "") ||
+			err != nil && (!errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes.Texts(), " "), says)) {
 			t.Errorf("the CA ends in %s: %v", left, err)
 		}
 	}

@@ -160,7 +160,7 @@ func TestEtcdImportRefuses(t *testing.T) {
 			before := snapshot(t, m, "/")
 			_, err := ends(t, ImportPhases(), i)
 			var fault *phases.Fault
-			if !errors.As(err, &fault) || len(fault.Fixes) == 0 || !strings.Contains(fault.Error()+strings.Join(fault.Fixes, " "), c.says) {
+			if !errors.As(err, &fault) || len(fault.Fixes) == 0 || !strings.Contains(fault.Error()+strings.Join(fault.Fixes.Texts(), " "), c.says) {
 				t.Errorf("%s: %v, want a fault with a fix that says %q", c.reason, err, c.says)
 			}
 			if diff := cmp.Diff(before, snapshot(t, m, "/")); diff != "" {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/sealed"
@@ -82,7 +83,7 @@ func (t *Export) verify(ctx context.Context) error {
 		return &phases.Fault{
 			What:  "the certificates of this node cannot be exported",
 			Why:   bad,
-			Fixes: b.Layout.exportFixes(),
+			Fixes: nodeinfo.Words(b.Layout.exportFixes()...),
 		}
 	}
 	t.Bundle = b
@@ -131,7 +132,7 @@ func (t *Export) read(ctx context.Context, b *Bundle, name string) error {
 		return err
 	}
 	if why := b.Files[name].Unread; why != "" {
-		return &phases.Fault{What: file + " " + why, Fixes: []string{"put the right file there, or leave it out and copy it manually"}}
+		return &phases.Fault{What: file + " " + why, Fixes: nodeinfo.Words("put the right file there, or leave it out and copy it manually")}
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -26,7 +27,7 @@ const (
 
 // refuse returns a *phases.Fault with an exit code.
 func refuse(exit phases.Code, what string, why error, fixes ...string) error {
-	return &phases.Fault{What: what, Why: why, Fixes: fixes, Exit: exit}
+	return &phases.Fault{What: what, Why: why, Fixes: nodeinfo.Words(fixes...), Exit: exit}
 }
 
 // Content is one file.

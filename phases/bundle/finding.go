@@ -63,12 +63,9 @@ func (f Findings) Error() string {
 
 // Fixes returns the fixes of the findings without repetition. One command removes
 // all files that must go.
-func (f Findings) Fixes() []string {
-	fixes, _ := nodeinfo.Split(f.actions()...)
-	return fixes
-}
+func (f Findings) Fixes() []string { return f.actions().Texts() }
 
-func (f Findings) actions() (removals []nodeinfo.Action) {
+func (f Findings) actions() (removals nodeinfo.Fixes) {
 	var list, gone []string
 	files := map[string][]string{} // by the text before the command
 	for _, x := range f {
@@ -88,7 +85,7 @@ func (f Findings) actions() (removals []nodeinfo.Action) {
 		command := removal + strings.Join(slices.Compact(files[before]), " ")
 		removals = append(removals, nodeinfo.Here.Run(strings.TrimSuffix(before, ": "), command))
 	}
-	return append(removals, nodeinfo.Pair(list, nil)...)
+	return removals.And(list...)
 }
 
 // removal is how the command begins in a fix that removes files.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/atrest"
 )
@@ -32,5 +33,8 @@ func (t *Export) readKeyrings(ctx context.Context, b *Bundle) error {
 	if b.Files.has(atrest.FileName) || !atrest.IsUsed(t.Cluster, file) {
 		return nil
 	}
-	return &phases.Fault{What: file + " is missing, and the cluster's Secrets are encrypted with it", Fixes: b.Layout.exportFixes()[:1]}
+	return &phases.Fault{
+		What:  file + " is missing, and the cluster's Secrets are encrypted with it",
+		Fixes: nodeinfo.Words(b.Layout.exportFixes()[:1]...),
+	}
 }

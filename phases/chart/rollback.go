@@ -44,7 +44,7 @@ func (t *Task) undoUpgrade(ctx context.Context, helm string, before Release, cau
 	fault := phases.CodeFailed.Fault("helm cannot deploy the release "+t.Name, cause,
 		"correct its values or its version; if it only needs more time, raise its timeout", t.eventsAdvice())
 	if !before.Works {
-		fault.Fixes = append(fault.Fixes, "if its pods wait for a hook that runs after the installation, set wait: false")
+		fault.Fixes = fault.Fixes.And("if its pods wait for a hook that runs after the installation, set wait: false")
 		return fault
 	}
 	ctx = context.WithoutCancel(ctx)
@@ -56,7 +56,7 @@ func (t *Task) undoUpgrade(ctx context.Context, helm string, before Release, cau
 		return fault
 	case err == nil && !t.AllowDowngrade && t.changesVersion(before):
 		fault.What += "; its new version stays, because the previous one may not read what that has written"
-		fault.Fixes = append(fault.Fixes, "if it has become ready since, run the same command again; to go back, apply the previous version")
+		fault.Fixes = fault.Fixes.And("if it has become ready since, run the same command again; to go back, apply the previous version")
 		return fault
 	case err == nil:
 		err = t.rollBack(ctx, helm, before.InEffect)

@@ -28,7 +28,8 @@ func TestDeadWebhookIsTheCause(t *testing.T) {
 		t.Fatalf("%+v", r.Problems)
 	}
 	for _, p := range r.Problems {
-		if len(p.Causes) != 1 || !strings.Contains(p.Causes[0], `"guard.example.com"`) || len(p.Fix) != 1 || !strings.Contains(p.Fix[0], "webhook") {
+		if len(p.Causes) != 1 || !strings.Contains(p.Causes[0], `"guard.example.com"`) || len(p.Fix) != 1 ||
+			!strings.Contains(p.Fix.Texts()[0], "webhook") {
 			t.Errorf("%+v", p)
 		}
 	}

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -14,9 +15,8 @@ type Cause struct {
 	Node   string `json:"node,omitempty"`
 	Breaks []Kind `json:"breaks"`
 	What   string `json:"what"`
-	Fix    string `json:"fix"`
-	// Actions, if there are any, are all of Fix as data. Those without a place are for Node.
-	Actions []nodeinfo.Action `json:"actions,omitempty"`
+	// Fix has words, or commands. Those without a place are for Node.
+	Fix Steps `json:"fix"`
 	// Vague marks a cause, such as a firewall, that healthy machines have too.
 	Vague bool `json:"vague,omitempty"`
 	// Symptom marks one that says what else fails, but not why. Its fix only looks.
@@ -27,10 +27,49 @@ type Cause struct {
 	Thing string `json:"thing,omitempty"`
 }
 
+// Steps are the fixes of a cause, which JSON has in one line.
+type Steps []nodeinfo.Action
+
+func say(text string) Steps { return Steps{nodeinfo.Say(text)} }
+
+// String returns that line.
+func (s Steps) String() string { return strings.Join(nodeinfo.Fixes(s).Texts(), "; ") }
+
+// MarshalText returns that line.
+func (s Steps) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText reads that line, as one fix without a command.
+func (s *Steps) UnmarshalText(text []byte) error {
+	*s = nil
+	if len(text) > 0 {
+		*s = say(string(text))
+	}
+	return nil
+}
+
+// MarshalJSON derives the fields "fix" and "actions" from Fix.
+func (c Cause) MarshalJSON() ([]byte, error) {
+	type fields Cause
+	return nodeinfo.EncodeFixes(fields(c), "fix", nodeinfo.Fixes(c.Fix))
+}
+
+// UnmarshalJSON is the reverse of MarshalJSON. The actions, if there are any, are all of the fix.
+func (c *Cause) UnmarshalJSON(data []byte) error {
+	type fields Cause
+	wire := struct {
+		*fields
+		Actions []nodeinfo.Action
+	}{fields: (*fields)(c)}
+	err := json.Unmarshal(data, &wire)
+	if len(wire.Actions) > 0 {
+		c.Fix = wire.Actions
+	}
+	return err
+}
+
 // with returns the cause with these fixes.
 func (c Cause) with(list ...nodeinfo.Action) Cause {
-	fixes, actions := nodeinfo.Split(list...)
-	c.Fix, c.Actions = strings.Join(fixes, "; "), actions
+	c.Fix = Steps(nodeinfo.Offer(list...))
 	return c
 }
 
@@ -44,13 +83,13 @@ func (c Cause) explains() bool { return !c.Vague && !c.Symptom }
 
 // reportedBy returns a cause as far as a node is believed: it is short, and its one command is for that node.
 func (c Cause) reportedBy(node string) Cause {
-	c.Node, c.What, c.Fix = node, phases.Foreign(c.What), phases.Foreign(c.Fix)
-	if len(c.Actions) == 0 {
+	c.Node, c.What = node, phases.Foreign(c.What)
+	if len(c.Fix) == 0 {
 		return c
 	}
-	a := c.Actions[0]
+	a := c.Fix[0]
 	if a.Command != phases.Foreign(a.Command) { // a part of a command is another command
-		return c.with(nodeinfo.Say(c.Fix))
+		return c.with(nodeinfo.Say(phases.Foreign(c.Fix.String())))
 	}
 	return c.with(nodeinfo.Action{Text: phases.Foreign(a.Text), Command: a.Command, After: phases.Foreign(a.After), Looks: a.Looks})
 }
@@ -60,15 +99,15 @@ func fixesOf(same []Cause) (list []nodeinfo.Action) {
 	first := same[0]
 	var nodes []string
 	for _, c := range same {
-		if c.Fix == first.Fix && !slices.Contains(nodes, c.Node) {
+		if c.Fix.String() == first.Fix.String() && !slices.Contains(nodes, c.Node) {
 			nodes = append(nodes, c.Node)
 		}
 	}
 	slices.Sort(nodes)
-	if len(first.Actions) == 0 {
-		return []nodeinfo.Action{nodeinfo.Say(first.Fix).Under(listNodes(nodes))}
+	if len(first.Fix) == 0 {
+		return []nodeinfo.Action{nodeinfo.Say(listNodes(nodes))}
 	}
-	for _, a := range first.Actions {
+	for _, a := range first.Fix {
 		list = append(list, onNodes(a, nodes).Under(listNodes(nodes)))
 	}
 	return list

@@ -106,7 +106,7 @@ func (s *starter) policyCauses(ctx context.Context) (causes []Cause) {
 	if names := s.policiesOn(ctx, metav1.NamespaceSystem, labels.Set{"k8s-app": dnsName}); names != "" {
 		causes = append(causes, Cause{
 			Breaks: []Kind{DNS, NodeToService}, What: "NetworkPolicy " + names + " applies to cluster DNS",
-			Fix: allowDNS,
+			Fix: say(allowDNS),
 		})
 	}
 	return causes
@@ -128,7 +128,7 @@ func (c *survey) nodeCauses() (causes []Cause) {
 				causes = append(causes, Cause{
 					Node: n.Name, Breaks: append(podTraffic(), Kubelet),
 					What: fmt.Sprintf("%d nodes have the address %s", len(same), phases.Foreign(address(n))),
-					Fix:  "give each kubelet the address at which the others reach it: --node-ip in /var/lib/kubelet/kubeadm-flags.env",
+					Fix:  say("give each kubelet the address at which the others reach it: --node-ip in /var/lib/kubelet/kubeadm-flags.env"),
 				})
 			}
 			for _, condition := range n.Status.Conditions {
@@ -167,7 +167,7 @@ func (s *starter) proxyCauses(ctx context.Context) (causes []Cause) {
 			causes = append(causes, Cause{
 				Node: p.Spec.NodeName, Breaks: []Kind{Kubelet, APIToPod},
 				What: phases.Foreign("its API server reaches " + targets[i] + " through the proxy " + proxy.Host),
-				Fix:  "add the networks of the nodes, pods and Services to no_proxy in /etc/kubernetes/manifests/kube-apiserver.yaml",
+				Fix:  say("add the networks of the nodes, pods and Services to no_proxy in /etc/kubernetes/manifests/kube-apiserver.yaml"),
 			})
 		}
 	}

@@ -38,7 +38,7 @@ func TestNamesAreTriedUnlessTheClusterIsMeantToHaveNoDNS(t *testing.T) {
 				t.Errorf("names are tried: %t (%q)", tried, s.Setup.NoDNS)
 			}
 			causes := s.dnsCauses(t.Context())
-			if len(causes) != 1 || strings.Contains(causes[0].Fix, "repair") != c.advisesRepair {
+			if len(causes) != 1 || strings.Contains(causes[0].Fix.String(), "repair") != c.advisesRepair {
 				t.Errorf("the causes: %+v", causes)
 			}
 		})

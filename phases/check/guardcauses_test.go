@@ -71,7 +71,7 @@ func TestWhyFlannelDropsAnotherNodesPackets(t *testing.T) {
 		packet := network.Tunneled{From: netip.MustParseAddr(c.from), Sender: netip.MustParseAddr(c.sender)}
 		p := &prober{Task: &Task{Node: "a", Host: h, Network: tunnelEnd{device: c.device, packet: packet}, Setup: Setup{Pods: podsOnAAndB()}}}
 		causes := p.guardCauses(t.Context(), p.watchTunnel(t.Context())())
-		isNamed := len(causes) == 1 && causes[0].explains() && strings.Contains(causes[0].reportedBy("a").Fix, c.wantFix)
+		isNamed := len(causes) == 1 && causes[0].explains() && strings.Contains(causes[0].reportedBy("a").Fix.String(), c.wantFix)
 		if c.wantFix == "" && len(causes) > 0 || c.wantFix != "" && !isNamed {
 			t.Errorf("%s: %+v", name, causes)
 		}

@@ -71,7 +71,7 @@ func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
 		causes[len(causes)-1].Symptom = true // a cache on the node has such an address, too
 	}
 	if fault := resolver.Loop(ctx, p.Host, kubeletconf.Read(ctx, p.Host).ResolvConf); fault != nil {
-		add([]Kind{DNS, NodeToService}, fault.What, nodeinfo.Say(fault.Fixes[0]))
+		add([]Kind{DNS, NodeToService}, fault.What, nodeinfo.Say(fault.Fixes[0].String()))
 	}
 	return append(causes, p.filterCauses(ctx)...)
 }

@@ -51,6 +51,24 @@ type Problem struct {
 	Restart map[string]string `json:"restart,omitempty"`
 }
 
+// MarshalJSON derives the fields "fix" and "actions" from Fix.
+func (p Problem) MarshalJSON() ([]byte, error) { return nodeinfo.EncodeFixes(p.fields(), "fix", p.Fix) }
+
+// UnmarshalJSON is the reverse of MarshalJSON.
+func (p *Problem) UnmarshalJSON(data []byte) error {
+	return nodeinfo.DecodeFixes(data, p.fields(), &p.Fix)
+}
+
+func (p *Problem) fields() *problemFields { return &problemFields{plainProblem: (*plainProblem)(p)} }
+
+type plainProblem Problem
+
+// problemFields has the fields of a Problem, without its JSON methods and those of its phases.Finding.
+type problemFields struct {
+	*plainProblem
+	nodeinfo.NoJSONMethods
+}
+
 // Limits of what one node may report.
 const (
 	mostPaths  = 1 << 15
@@ -315,7 +333,7 @@ func (r *Result) problem(paths []Path, suspects, others []string) Problem {
 			continue
 		}
 		for _, fix := range fixesOf(same) {
-			if !slices.Contains(p.Fix, fix.String()) {
+			if !slices.Contains(p.Fix.Texts(), fix.String()) {
 				p.Finding = p.With(fix)
 			}
 		}

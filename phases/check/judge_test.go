@@ -123,9 +123,10 @@ func TestNoFixWithoutACause(t *testing.T) {
 		cause        Cause
 		want, absent string
 	}{
-		"Vague":   {Cause{What: "ufw is active", Fix: "open a port", Vague: true}, "cause  not known\n  seen   b: ufw is active\n  works  on b: ", "open a port"},
-		"Symptom": {Cause{What: "flannel fails", Fix: "read its log", Symptom: true}, "look   b: read its log", "  fix  "},
-		"Proven":  {Cause{What: "it does not forward", Fix: "turn it on"}, "fix    b: turn it on", "not known"},
+		"Vague": {Cause{What: "ufw is active", Fix: say("open a port"), Vague: true},
+			"cause  not known\n  seen   b: ufw is active\n  works  on b: ", "open a port"},
+		"Symptom": {Cause{What: "flannel fails", Fix: say("read its log"), Symptom: true}, "look   b: read its log", "  fix  "},
+		"Proven":  {Cause{What: "it does not forward", Fix: say("turn it on")}, "fix    b: turn it on", "not known"},
 	} {
 		s, seen := mesh([]string{"a", "b", "c"}, []string{"a", "b", "c"}, touches("b"))
 		c.cause.Node, c.cause.Breaks = "b", podTraffic()

@@ -56,7 +56,7 @@ func (p *prober) cniCauses(ctx context.Context) []Cause {
 	return []Cause{{
 		Node: p.Node, Breaks: append(podTraffic(), PodStart), Vague: p.pod != nil,
 		What: phases.Foreign(fmt.Sprintf("its runtime uses %s/%s, which comes before %s", cniDir, names[0], strings.Join(names[1:], ", "))),
-		Fix:  "if that file is left from another pod network, remove it, and reboot",
+		Fix:  say("if that file is left from another pod network, remove it, and reboot"),
 	}}
 }
 

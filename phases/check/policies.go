@@ -155,11 +155,11 @@ func (s *starter) vendorPolicyCauses(ctx context.Context) (causes []Cause) {
 	if names := namePolicies(policies, maybeSelected, s.Setup.Namespace, own); names != "" {
 		causes = append(causes, Cause{
 			Breaks: podTraffic(), What: names + " may apply to the test pods", Vague: true,
-			Fix: "let it allow the pods with the label " + runLabel + ", or check in a namespace that it leaves open: --namespace NAME",
+			Fix: say("let it allow the pods with the label " + runLabel + ", or check in a namespace that it leaves open: --namespace NAME"),
 		})
 	}
 	if names := namePolicies(policies, selected, metav1.NamespaceSystem, labels.Set{"k8s-app": dnsName}); names != "" {
-		causes = append(causes, Cause{Breaks: []Kind{DNS, NodeToService}, What: names + " applies to cluster DNS", Fix: allowDNS})
+		causes = append(causes, Cause{Breaks: []Kind{DNS, NodeToService}, What: names + " applies to cluster DNS", Fix: say(allowDNS)})
 	}
 	return causes
 }

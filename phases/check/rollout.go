@@ -151,18 +151,18 @@ func (t *Task) rolloutFault(ctx context.Context, r rollout, timeout error) error
 	if ranges := findMissingRanges(ctx, t.API, stuck); len(ranges.pods) > 0 { // more time would not help
 		cause := ranges.finding()
 		fault.Why = fmt.Errorf("%w\n%s\n%s", fault.Why, cause.What, cause.Why)
-		fault.Fixes, fault.Actions = nodeinfo.Split(ranges.fix())
+		fault.Fixes = nodeinfo.Offer(ranges.fix())
 		return fault
 	}
 	if len(stuck) == 0 {
-		fault.Fixes, fault.Actions = nodeinfo.Split(
+		fault.Fixes = nodeinfo.Offer(
 			nodeinfo.AnyControlPlane.Look("see the log of the network's operator, and", "kubectl events --all-namespaces --types Warning"))
 	} else {
 		// The event about an image would quote a value of the chart.
 		reason := cmp.Or(failure(stuck[0]), phases.Foreign(lastWarning(ctx, t.API, &stuck[0], "")), "not ready")
 		fault.Why = fmt.Errorf("%w\nits pod does not work on %s: %s", fault.Why, nodesOf(stuck), reason)
-		fault.Fixes, fault.Actions = nodeinfo.Split(logCommand(stuck[0]))
+		fault.Fixes = nodeinfo.Offer(logCommand(stuck[0]))
 	}
-	fault.Fixes = append(fault.Fixes, "if it only needs more time, raise the timeout of its chart")
+	fault.Fixes = fault.Fixes.And("if it only needs more time, raise the timeout of its chart")
 	return fault
 }

@@ -83,7 +83,7 @@ func certificateFindings(ctx context.Context, api kube.API, refused map[string]s
 		if pending[first] != "" {
 			f.Code = phases.ServingCertPending
 		}
-		for _, a := range cause.Actions {
+		for _, a := range cause.Fix {
 			f = f.With(onNodes(a, nodes))
 		}
 		findings = append(findings, f)

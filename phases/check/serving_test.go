@@ -49,8 +49,8 @@ func TestAlertIsNoClosedPort(t *testing.T) {
 		s.Causes = certificateCauses(t.Context(), api, s.Paths)
 		inStatus := UnreachableKubelets(t.Context(), api, []string{node}, time.Minute)
 		for _, f := range []phases.Finding{inStatus[0], Judge(s, nil).Problems[0].Finding} {
-			if f.Actions[len(f.Actions)-1].Command != want || strings.Contains(fmt.Sprint(f.Fix), "10250") {
-				t.Errorf("%s: %q", node, f.Fix)
+			if f.Fix[len(f.Fix)-1].Command != want || strings.Contains(fmt.Sprint(f.Fix.Texts()), "10250") {
+				t.Errorf("%s: %q", node, f.Fix.Texts())
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func TestNoPodLogOfASilentKubelet(t *testing.T) {
 	off := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
 	off.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
 	s := &starter{Task: &Task{API: api}, cluster: &survey{nodes: []corev1.Node{off}}}
-	got := s.dnsCauses(t.Context())[0].Actions[0]
+	got := s.dnsCauses(t.Context())[0].Fix[0]
 	if got.Command != kubeletLog || got.Host != "a" {
 		t.Errorf("got %+v", got)
 	}
@@ -72,7 +72,7 @@ func TestNoPodLogOfASilentKubelet(t *testing.T) {
 
 func TestNodeAimsOnlyAtItself(t *testing.T) {
 	forged := Cause{}.with(nodeinfo.RunOn("cp-1", "", "hactl reset").GivingUp("cp-1")).reportedBy("a")
-	got := fixesOf([]Cause{forged, {Node: "cp-1", Fix: "another"}})
+	got := fixesOf([]Cause{forged, {Node: "cp-1", Fix: say("another")}})
 	if !slices.Equal(got, []nodeinfo.Action{nodeinfo.RunOn("a", "a", "hactl reset")}) {
 		t.Errorf("got %+v", got)
 	}

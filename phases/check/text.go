@@ -152,7 +152,7 @@ func (problem Problem) print(p *report.Printer, said map[string]bool) {
 	}
 	if !problem.Unknown {
 		once("cause", problem.Causes)
-		for _, a := range nodeinfo.Pair(problem.Fix, problem.Actions) {
+		for _, a := range problem.Fix {
 			once(a.Label(), []string{a.String()})
 		}
 		return
@@ -162,7 +162,7 @@ func (problem Problem) print(p *report.Printer, said map[string]bool) {
 	if len(problem.RuledOut) > 0 {
 		once("works", []string{"on " + problem.Nodes[0] + ": " + strings.Join(problem.RuledOut, "; ")})
 	}
-	once("look", problem.Fix)
+	once("look", problem.Fix.Texts())
 }
 
 // Summary writes what was checked and what was not, for the result of another command.
@@ -175,7 +175,7 @@ func (r *Result) Summary(p *report.Printer) {
 	}
 	for _, problem := range r.Problems {
 		p.Line("warning: %s: %s", problem.What, problem.Why)
-		for _, a := range nodeinfo.Pair(problem.Fix, problem.Actions) {
+		for _, a := range problem.Fix {
 			p.Line("  %-5s  %s", a.Label(), a)
 		}
 	}
@@ -236,8 +236,8 @@ func (r *Result) Err(what string) error {
 				lines = append(lines, line)
 			}
 		}
-		for _, fix := range nodeinfo.Pair(p.Fix, p.Actions) {
-			if !slices.Contains(fault.Fixes, fix.String()) {
+		for _, fix := range p.Fix {
+			if !slices.Contains(fault.Fixes.Texts(), fix.String()) {
 				fault.With(fix)
 			}
 		}

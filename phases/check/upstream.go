@@ -30,7 +30,7 @@ func (p *prober) tryUpstream(ctx context.Context) Observation {
 	const fix = "give it one that answers, in " + resolver.File + " or in what writes that file; if it needs none, remove " + machinestate.File
 	return Observation{
 		Paths:  []Path{Path{Kind: Upstream, From: p.Node}.with(Broken, fmt.Sprintf("none of its name servers answers: %s", present))},
-		Causes: []Cause{{Node: p.Node, Breaks: []Kind{Upstream}, What: what, Fix: fix}},
+		Causes: []Cause{{Node: p.Node, Breaks: []Kind{Upstream}, What: what, Fix: say(fix)}},
 	}
 }
 

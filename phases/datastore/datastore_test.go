@@ -209,7 +209,7 @@ func TestChecks(t *testing.T) {
 				text = err.Error()
 				var fault *phases.Fault
 				if errors.As(err, &fault) {
-					text += strings.Join(fault.Fixes, "\n")
+					text += strings.Join(fault.Fixes.Texts(), "\n")
 				}
 			}
 			if (err == nil) != (c.says == "") || !strings.Contains(text, c.says) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -207,10 +208,10 @@ func (t *Task) program(ctx context.Context, user *clientcmdapi.AuthInfo) error {
 func notInline(name, what string) error {
 	f := badFile(name, fmt.Sprintf("refers to %s, and one from a URL may not refer to programs or files of this node", what))
 	f.Exit = phases.CodeUnsafe
-	f.Fixes = []string{
+	f.Fixes = nodeinfo.Words(
 		"put the credentials into it: token, or client-certificate-data and client-key-data",
 		"or download it, inspect it, and name the local file: --discovery-file FILE",
-	}
+	)
 	return f
 }
 

@@ -95,6 +95,6 @@ func (t *Task) timedOut(err error, last *verdict) error {
 	fault := *last.fault
 	fault.What += fmt.Sprintf(", for %s now", t.Limit)
 	fault.Exit = phases.CodeTimeout
-	fault.Fixes = append(fault.Fixes, "if it only needs longer, raise timeouts.discovery and run the same command again")
+	fault.Fixes = fault.Fixes.And("if it only needs longer, raise timeouts.discovery and run the same command again")
 	return &fault
 }

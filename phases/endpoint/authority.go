@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -78,7 +79,8 @@ func (i *Inspection) pin(ctx context.Context) (bool, error) {
 	i.report.add(Finding{
 		Answer: OtherCA, Finding: phases.Finding{What: i.report.Address + " belongs to another cluster: none of its CAs has a hash that was given",
 			Why: "its CA has the hash " + certs.Pin(list[0]),
-			Fix: []string{"see that the address is the one that is meant, and that the hash is of this cluster: hactl token create --print-join-command"},
+			Fix: nodeinfo.Words("see that the address is the one that is meant, and that the hash is of this cluster: " +
+				"hactl token create --print-join-command"),
 		}})
 	return false, nil
 }

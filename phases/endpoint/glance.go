@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/contact"
@@ -55,7 +56,8 @@ func Before(ctx context.Context, i Inspection, resumed func(context.Context) (bo
 		switch {
 		case m.contact == nil:
 			if f := i.failed(m.address, m.err); !i.expectedBefore(f.Answer) {
-				f.Fix = append(f.Fix, "init goes on without it, but nothing else does: before another node joins, see it with: hactl lb check "+i.Address.String())
+				f.Fix = f.Fix.And("init goes on without it, but nothing else does: before another node joins, see it with: hactl lb check " +
+					i.Address.String())
 				warnings = append(warnings, phases.WarningError(f.String()))
 			}
 		case !slices.ContainsFunc(m.contact.Leaf.DNSNames, servingName):
@@ -148,8 +150,10 @@ func After(ctx context.Context, i Inspection, over <-chan struct{}) *Finding {
 	}
 	last.What = i.Address.String() + " does not lead to the cluster: " + last.What
 	// Init is over, and no CA was given.
-	last.Fix = slices.DeleteFunc(last.Fix, func(fix string) bool { return strings.HasPrefix(fix, "before ") || strings.HasSuffix(fix, "--ca-file") })
-	last.Fix = append(last.Fix, "then see it with: hactl lb check "+i.Address.String())
+	last.Fix = slices.DeleteFunc(last.Fix, func(fix nodeinfo.Action) bool {
+		return strings.HasPrefix(fix.Text, "before ") || strings.HasSuffix(fix.Text, "--ca-file")
+	})
+	last.Fix = last.Fix.And("then see it with: hactl lb check " + i.Address.String())
 	return last
 }
 
@@ -219,7 +223,7 @@ func (f Finding) String() string {
 	if f.Why != "" {
 		lines = append(lines, "why  "+f.Why)
 	}
-	for _, fix := range f.Fix {
+	for _, fix := range f.Fix.Texts() {
 		lines = append(lines, "fix  "+fix)
 	}
 	return strings.Join(lines, "\n")

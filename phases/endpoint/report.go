@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -79,9 +80,27 @@ type Finding struct {
 	phases.Finding
 }
 
+// MarshalJSON derives the fields "fix" and "actions" from Fix.
+func (f Finding) MarshalJSON() ([]byte, error) { return nodeinfo.EncodeFixes(f.fields(), "fix", f.Fix) }
+
+// UnmarshalJSON is the reverse of MarshalJSON.
+func (f *Finding) UnmarshalJSON(data []byte) error {
+	return nodeinfo.DecodeFixes(data, f.fields(), &f.Fix)
+}
+
+func (f *Finding) fields() *findingFields { return &findingFields{plainFinding: (*plainFinding)(f)} }
+
+type plainFinding Finding
+
+// findingFields has the fields of a Finding, without its JSON methods and those of its phases.Finding.
+type findingFields struct {
+	*plainFinding
+	nodeinfo.NoJSONMethods
+}
+
 // finding returns a finding with this answer; why may be nil.
 func (a Answer) finding(what string, why error, fixes ...string) Finding {
-	f := Finding{a, phases.Finding{What: what, Fix: fixes}}
+	f := Finding{a, phases.Finding{What: what, Fix: nodeinfo.Words(fixes...)}}
 	if why != nil {
 		f.Why = why.Error()
 	}
@@ -143,7 +162,7 @@ func (r *Report) Text(w io.Writer) error {
 			if f.Why != "" {
 				p.Line("  why  %s", f.Why)
 			}
-			for _, fix := range f.Fix {
+			for _, fix := range f.Fix.Texts() {
 				p.Line("  fix  %s", fix)
 			}
 		}

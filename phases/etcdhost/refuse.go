@@ -22,10 +22,10 @@ func (t *Task) words() membership.Words {
 	aside := nodeinfo.Here.Run("keep the data, and go on without", etcd.SetAside(t.DataDir))
 	return membership.Words{
 		Machine: "host", Peer: "etcd host", Again: sameAgain,
-		Remove: "hactl etcd remove", Leave: "on another etcd host: hactl etcd remove " + t.Name, Lost: "find out who removed it",
+		Remove: "hactl etcd remove", Leave: "on another etcd host: hactl etcd remove " + t.Name, Lost: nodeinfo.Say("find out who removed it"),
 		Address: "--advertise-address ADDRESS", Directory: "--data-dir DIR",
-		MakeRoom: []string{aside.String()}, Actions: []nodeinfo.Action{aside},
-		Logs:     t.logs(),
+		MakeRoom: nodeinfo.Offer(aside),
+		Logs:     nodeinfo.Words(t.logs()...),
 		PeerLogs: "journalctl -eu " + etcdmember.UnitName + " there, or of a static pod: crictl ps -a --name etcd",
 		Reach: []string{
 			"name a member that runs, as https://ADDRESS:2379",

@@ -132,7 +132,7 @@ func (u *Upgrade) judge(r etcd.Report) error {
 	}
 	if err := etcdstep.Judge(u.From, u.To, r); err != nil {
 		if fault, is := errors.AsType[*phases.Fault](err); is {
-			fault.Fixes, fault.Actions = nodeinfo.Split(
+			fault.Fixes = nodeinfo.Offer(
 				nodeinfo.ChosenHost.Run("upgrade all members one step at a time", "hactl etcd upgrade VERSION"),
 				nodeinfo.Here.Run("to go back a minor version, restore a snapshot", "hactl recover --snapshot FILE"))
 		}

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -210,7 +211,7 @@ func (c *check) issuer(f *nodecerts.Certificate) string {
 }
 
 func (c *check) find(what string, fix ...string) {
-	c.info.Findings = append(c.info.Findings, phases.Finding{What: what, Fix: fix})
+	c.info.Findings = append(c.info.Findings, phases.Finding{What: what, Fix: nodeinfo.Words(fix...)})
 }
 
 // ends notes a certificate that ends within the time that was asked for.

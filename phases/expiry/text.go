@@ -74,7 +74,7 @@ func (i *Info) attention(p *report.Printer) {
 	}
 	for _, f := range i.Findings {
 		p.Line("  %s", f.What)
-		for _, fix := range f.Fix {
+		for _, fix := range f.Fix.Texts() {
 			p.Line("    fix  %s", fix)
 		}
 	}

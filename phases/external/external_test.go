@@ -240,8 +240,9 @@ func TestSilent(t *testing.T) {
 			if !errors.As(err, &fault) || !errors.Is(err, etcd.ErrUnreachable) {
 				t.Fatalf("%v is no fault of an endpoint", err)
 			}
-			if why := fault.Why.Error(); !strings.Contains(why, c.why) || strings.Contains(why, "desc") || !strings.Contains(fault.Fixes[0], c.fix) {
-				t.Errorf("why %s, fixes %v; want %q and %q", why, fault.Fixes, c.why, c.fix)
+			if why := fault.Why.Error(); !strings.Contains(why, c.why) || strings.Contains(why, "desc") ||
+				!strings.Contains(fault.Fixes.Texts()[0], c.fix) {
+				t.Errorf("why %s, fixes %v; want %q and %q", why, fault.Fixes.Texts(), c.why, c.fix)
 			}
 		})
 	}

@@ -30,7 +30,7 @@ func TestBriefTextHidesNothingThatIsWrong(t *testing.T) {
 		"forbidden tokens":  func(s *Status) { s.Tokens.Error = "forbidden tokens" },
 		"starting":          func(s *Status) { s.KubeVIP = []nodeinfo.KubeVIP{{Node: "a", State: "starting"}} },
 		"expires in 3d":     func(s *Status) { s.Findings = []phases.Finding{{What: "ca.crt expires in 3d"}} },
-		"advice: slow disk": func(s *Status) { s.Advice = []string{"slow disk"} },
+		"advice: slow disk": func(s *Status) { s.Advice = nodeinfo.Words("slow disk") },
 		"ok, cordoned":      func(s *Status) { s.Nodes.Items[0].Cordoned = true },
 		"(no expiry)":       func(s *Status) { s.Tokens.Items = []Token{{ID: "abcdef"}} },
 		"snapshot        none": func(s *Status) {

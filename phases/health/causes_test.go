@@ -49,7 +49,7 @@ func TestUpgradeIsForEachControlPlane(t *testing.T) {
 	found := health.Judge(&health.Report{APIServers: health.APIServers{Items: []health.APIServer{
 		{Name: "cp-1", State: health.OK, Version: "v1.37.1"}, {Name: "cp-2", State: health.OK, Version: "v1.37.0"},
 	}}})
-	if len(found) != 1 || found[0].Actions[0].Place != nodeinfo.EachControlPlane {
+	if len(found) != 1 || found[0].Fix.Commands()[0].Place != nodeinfo.EachControlPlane {
 		t.Errorf("got %+v", found)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // Finding returns damage as a finding. Repair is the command that applies remedies.
 func Finding(d nodeinfo.Damage, repair string) phases.Finding {
 	f := phases.Finding{What: d.What(), Why: why(d), Node: d.Node, Thing: d.Thing}
-	own, mend := nodeinfo.Pair(d.Fix, d.Actions), nodeinfo.Here.Run("", repair)
+	own, mend := d.Fix, nodeinfo.Here.Run("", repair)
 	if strings.HasPrefix(repair, "hactl cluster ") {
 		mend.Place = nodeinfo.Operator
 	}
@@ -46,7 +46,7 @@ func PrintPlanned(p *report.Printer, d nodeinfo.Damage) {
 // PrintLeft writes damage with what the user can do about it.
 func PrintLeft(p *report.Printer, d nodeinfo.Damage) {
 	printDamage(p, "left to you", d)
-	for _, a := range nodeinfo.Pair(d.Fix, d.Actions) {
+	for _, a := range d.Fix {
 		p.Line("  %-5s  %s", a.Label(), a)
 	}
 	if len(d.Fix) == 0 {
@@ -87,7 +87,7 @@ func (s *Status) Explain(damage []nodeinfo.Damage, repair string) {
 			continue
 		}
 		if s.follows(f) {
-			f.Why, f.Fix, f.Actions = consequence, nil, nil
+			f.Why, f.Fix = consequence, nil
 		}
 		s.Findings = append(s.Findings, f)
 	}

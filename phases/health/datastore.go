@@ -50,7 +50,7 @@ func (d *Datastore) findings() []phases.Finding {
 	f := phases.Finding{Code: phases.DatastoreDown, What: "the datastore (" + string(d.Type) + ") does not answer: " + d.Error}.With(
 		nodeinfo.Here.Look("on this node", "journalctl -u hactl-kine -n 20"))
 	if d.Type != config.SQLite {
-		f.Fix = append(f.Fix, "bring the database server back; the control planes then go on by themselves")
+		f.Fix = f.Fix.And("bring the database server back; the control planes then go on by themselves")
 	}
 	return []phases.Finding{f}
 }

@@ -23,7 +23,9 @@ func TestAnOutdatedListOfEtcdHostsIsNamed(t *testing.T) {
 			pod.Spec.Containers[0].Command = []string{"kube-apiserver", flag}
 			w.set(pod)
 		}
-		advice := func() string { return strings.Join(health.NewStatus(health.Gather(t.Context(), &w.task)).Advice, "\n") }
+		advice := func() string {
+			return strings.Join(health.NewStatus(health.Gather(t.Context(), &w.task)).Advice.Texts(), "\n")
+		}
 		if got := advice(); strings.Contains(got, "list of etcd hosts") {
 			t.Errorf("with stacked etcd: %s", got)
 		}

@@ -91,7 +91,7 @@ func (r *Status) printHeldPods(p *report.Printer) {
 		if len(d.Held) > 0 {
 			p.Line("  These pods will not leave %s by themselves: %s.", d.Host, phases.Foreign(report.Names(d.Held, mostAlike)))
 		}
-		for _, fix := range d.Fix {
+		for _, fix := range d.Fix.Texts() {
 			p.Line("    fix  %s", fix)
 		}
 	}

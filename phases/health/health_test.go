@@ -216,7 +216,7 @@ func TestGatherAndJudge(t *testing.T) {
 				found := health.Judge(r)
 				for i, f := range found {
 					if i >= len(c.want) || !strings.Contains(f.What, c.want[i]) || len(f.Fix) == 0 {
-						t.Errorf("%s: finding %d: %q, fix %q", c.reason, i, f.What, f.Fix)
+						t.Errorf("%s: finding %d: %q, fix %q", c.reason, i, f.What, f.Fix.Texts())
 					}
 				}
 				if len(found) != len(c.want) {

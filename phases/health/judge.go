@@ -145,8 +145,7 @@ func alarmFix(alarm string, m Member) nodeinfo.Action {
 // "" if nothing is. An alarm says it better.
 func (e *Etcd) Space() (what string, fix []string) {
 	what, actions := e.space()
-	fix, _ = nodeinfo.Split(actions...)
-	return what, fix
+	return what, nodeinfo.Fixes(actions).Texts()
 }
 
 func (e *Etcd) space() (what string, fix []nodeinfo.Action) {

@@ -45,9 +45,9 @@ func TestSlowCluster(t *testing.T) {
 				w := newWorld(t)
 				slowDown(w)
 				s := health.NewStatus(health.Gather(t.Context(), &w.task))
-				advised := slices.ContainsFunc(s.Advice, func(a string) bool { return strings.HasSuffix(a, "hactl status --timeout 30s") })
+				advised := slices.ContainsFunc(s.Advice.Texts(), func(a string) bool { return strings.HasSuffix(a, "hactl status --timeout 30s") })
 				if !s.Incomplete || !advised {
-					t.Errorf("by default: incomplete %v, advice %q", s.Incomplete, s.Advice)
+					t.Errorf("by default: incomplete %v, advice %q", s.Incomplete, s.Advice.Texts())
 				}
 				w.task.Timeout = 30 * time.Second
 				s = health.NewStatus(health.Gather(t.Context(), &w.task))
@@ -76,7 +76,7 @@ func TestSilentMemberOfAReadyNodeMayBeSlow(t *testing.T) {
 		r := &health.Report{}
 		r.Nodes.Items = []health.Node{{Name: "cp-1", Ready: ready}}
 		r.Etcd.Members = []health.Member{{Name: "cp-1", Error: "no answer"}}
-		if advice := strings.Join(health.NewStatus(r).Advice, "\n"); strings.Contains(advice, "--timeout 30s") != ready {
+		if advice := strings.Join(health.NewStatus(r).Advice.Texts(), "\n"); strings.Contains(advice, "--timeout 30s") != ready {
 			t.Errorf("the Node is Ready: %t; advice: %s", ready, advice)
 		}
 	}

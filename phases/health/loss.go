@@ -167,18 +167,18 @@ func (r *Status) MarkDown(host string, e nodeinfo.Exposure) {
 	down := nodeinfo.DownHost{Host: host, Held: e.Held, Unmanaged: e.Unmanaged}
 	if len(e.Held) > 0 {
 		const taint = " node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
-		down.Fix, down.Actions = nodeinfo.Split(
+		down.Fix = nodeinfo.Offer(
 			nodeinfo.AnyControlPlane.Run("only once "+host+" is switched off, or its volumes can be damaged", "kubectl taint node "+host+taint),
 			nodeinfo.AnyControlPlane.Run("when it is back", "kubectl taint node "+host+taint+"-"))
 	}
 	r.Down = append(r.Down, down)
 	runsThere := func(a nodeinfo.Action) bool { return a.Place == nodeinfo.OnHost && a.Host == host }
 	for i, f := range r.Findings {
-		fixes := nodeinfo.Pair(f.Fix, f.Actions)
+		fixes := slices.Clone(f.Fix)
 		if !slices.ContainsFunc(fixes, runsThere) {
 			continue
 		}
 		bringBack := nodeinfo.Say("check the power and the network of " + host)
-		r.Findings[i].Fix, r.Findings[i].Actions = nodeinfo.Split(slices.Insert(slices.DeleteFunc(fixes, runsThere), 0, bringBack)...)
+		r.Findings[i].Fix = slices.Insert(slices.DeleteFunc(fixes, runsThere), 0, bringBack)
 	}
 }

@@ -19,7 +19,7 @@ func TestNoPodNetwork(t *testing.T) {
 			var fixes []string
 			for _, f := range health.Judge(r) {
 				if strings.HasPrefix(f.What, "cp-2:") {
-					fixes = append(fixes, f.Fix...)
+					fixes = append(fixes, f.Fix.Texts()...)
 				}
 			}
 			text := strings.Join(fixes, "\n")

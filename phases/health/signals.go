@@ -32,10 +32,10 @@ func (r *Status) adviseOfCordons() {
 func (r *Status) AddUnready(workloads []nodeinfo.UnreadyWorkload) {
 	r.UnreadyWorkloads = workloads
 	for _, w := range workloads[:min(len(workloads), mostNamed)] {
-		r.Advice = append(r.Advice, phases.Foreign(w.Workload)+" has no ready pod: "+phases.Foreign(w.Why))
+		r.Advice = r.Advice.And(phases.Foreign(w.Workload) + " has no ready pod: " + phases.Foreign(w.Why))
 	}
 	if more := len(workloads) - mostNamed; more > 0 {
-		r.Advice = append(r.Advice, count(more, "more workload has", "more workloads have")+" no ready pod; to see all: --output json")
+		r.Advice = r.Advice.And(count(more, "more workload has", "more workloads have") + " no ready pod; to see all: --output json")
 	}
 }
 

@@ -65,7 +65,8 @@ func TestSlowDisk(t *testing.T) {
 	if err := status.Text(&text); err != nil {
 		t.Fatal(err)
 	}
-	if !status.Healthy || len(status.Advice) != 1 || !strings.Contains(status.Advice[0], "cp-2 (/dev/mmcblk0p2), fsync takes 30ms") || !strings.Contains(text.String(), " 2ms ") {
-		t.Errorf("%q\n%s", status.Advice, text.String())
+	if !status.Healthy || len(status.Advice) != 1 ||
+		!strings.Contains(status.Advice.Texts()[0], "cp-2 (/dev/mmcblk0p2), fsync takes 30ms") || !strings.Contains(text.String(), " 2ms ") {
+		t.Errorf("%q\n%s", status.Advice.Texts(), text.String())
 	}
 }

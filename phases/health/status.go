@@ -27,9 +27,7 @@ type Status struct {
 	// Damage are the causes that were found. Each is among the first Findings, too.
 	Damage []nodeinfo.Damage `json:"damage,omitempty"`
 	// Advice is what a person should know, though nothing is wrong.
-	Advice []string `json:"advice,omitempty"`
-	// Actions are those lines of Advice that have a command.
-	Actions []nodeinfo.Action `json:"actions,omitempty"`
+	Advice nodeinfo.Fixes `json:"advice,omitempty"`
 	// Encryption is "enabled" if hactl configures encryption at rest, "custom" if the user does.
 	Encryption string `json:"encryption,omitempty"`
 	// Origin is "hactl" if hactl has created the cluster, and "other" if another tool has.
@@ -66,6 +64,18 @@ type Status struct {
 	weighed *survival.Picture
 }
 
+// MarshalJSON derives the fields "advice" and "actions" from Advice.
+func (r Status) MarshalJSON() ([]byte, error) {
+	type fields Status
+	return nodeinfo.EncodeFixes(fields(r), "advice", r.Advice)
+}
+
+// UnmarshalJSON is the reverse of MarshalJSON.
+func (r *Status) UnmarshalJSON(data []byte) error {
+	type fields Status
+	return nodeinfo.DecodeFixes(data, (*fields)(r), &r.Advice)
+}
+
 // NewStatus judges a report.
 func NewStatus(r *Report) *Status {
 	s := &Status{Report: r, Findings: Judge(r)}
@@ -77,18 +87,18 @@ func NewStatus(r *Report) *Status {
 		s.Advise(r.waitLonger("a member of etcd whose node is ready may only be slow. To find out"))
 	}
 	if advice := r.Etcd.Advice(); advice != "" {
-		s.Advice = append(s.Advice, advice)
+		s.Advice = s.Advice.And(advice)
 	}
-	s.Advice = append(s.Advice, r.outdatedLists...)
-	s.Advice = append(s.Advice, r.Etcd.SlowDisks()...)
-	s.Advice = append(s.Advice, r.Services.Advice()...)
-	s.Advice = append(s.Advice, r.snapshotAdvice()...)
-	s.Advice = append(s.Advice, r.kubeVIPAdvice()...)
-	s.Advice = append(s.Advice, r.refusingRecords()...)
-	s.Advice = append(s.Advice, r.supportAdvice()...)
+	s.Advice = s.Advice.And(r.outdatedLists...)
+	s.Advice = s.Advice.And(r.Etcd.SlowDisks()...)
+	s.Advice = s.Advice.And(r.Services.Advice()...)
+	s.Advice = s.Advice.And(r.snapshotAdvice()...)
+	s.Advice = s.Advice.And(r.kubeVIPAdvice()...)
+	s.Advice = s.Advice.And(r.refusingRecords()...)
+	s.Advice = s.Advice.And(r.supportAdvice()...)
 	s.adviseOfCordons()
 	if r.Rollout != nil {
-		s.Advice = append(s.Advice, r.Rollout.advice())
+		s.Advice = s.Advice.And(r.Rollout.advice())
 	}
 	return s
 }
@@ -108,10 +118,7 @@ func (r *Report) supportAdvice() []string {
 }
 
 // Advise adds lines to Advice.
-func (r *Status) Advise(list ...nodeinfo.Action) {
-	lines, actions := nodeinfo.Split(list...)
-	r.Advice, r.Actions = append(r.Advice, lines...), append(r.Actions, actions...)
-}
+func (r *Status) Advise(list ...nodeinfo.Action) { r.Advice = r.Advice.With(list...) }
 
 // Code is the exit code that goes with the status.
 func (r *Status) Code() phases.Code {
@@ -424,7 +431,7 @@ func (r *Status) attention(p *report.Printer) {
 		if f.Why != "" {
 			p.Line("    why  %s", f.Why)
 		}
-		for _, a := range nodeinfo.Pair(f.Fix, f.Actions) {
+		for _, a := range f.Fix {
 			p.Line("    %s  %s", a.Label(), a)
 		}
 	}

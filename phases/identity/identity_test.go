@@ -307,10 +307,10 @@ func TestCertificate(t *testing.T) {
 				conf, _ := h.ReadFile(t.Context(), nodefiles.Conf("kubelet.conf"))
 				if identity != "" {
 					var fault *phases.Fault
-					if !errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes, "\n"), "hactl node remove web-1") || conf != nil {
+					if !errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes.Texts(), "\n"), "hactl node remove web-1") || conf != nil {
 						t.Fatalf("%v; kubelet.conf:\n%s", err, conf)
 					}
-					if a := fault.Actions[0]; a.Place != nodeinfo.OtherControlPlane || a.Lost != "" {
+					if a := fault.Fixes.Commands()[0]; a.Place != nodeinfo.OtherControlPlane || a.Lost != "" {
 						t.Errorf("the machine that wants to join is given up: %+v", a)
 					}
 					return

@@ -187,7 +187,7 @@ func WaitingKubelets(ctx context.Context, api kube.API, cluster *config.Cluster,
 		case o.nodes[r.node] == nil:
 			continue
 		case !r.pending():
-			f.Why, f.Fix = "its request is approved, but not signed", []string{"see the log of kube-controller-manager"}
+			f.Why, f.Fix = "its request is approved, but not signed", nodeinfo.Words("see the log of kube-controller-manager")
 		case f.Why == "":
 			f.Why = "no approver has answered"
 			f = f.With(nodeinfo.EachControlPlane.Run("on the control planes", "journalctl -u "+Unit))

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -72,7 +73,7 @@ func (t *Task) read(ctx context.Context, name string) ([]byte, error) {
 func (t *Task) withExternalCA(u user, ca certs.Pair, err error) error {
 	var fault *phases.Fault
 	if ca.Cert != nil && ca.Key == nil && errors.As(err, &fault) {
-		return &phases.Fault{What: fault.What, Why: fault.Why, Fixes: t.externalFixes(u)}
+		return &phases.Fault{What: fault.What, Why: fault.Why, Fixes: nodeinfo.Words(t.externalFixes(u)...)}
 	}
 	return err
 }
@@ -135,7 +136,7 @@ func (t *Task) regenerate(u user) string {
 
 func (t *Task) bad(u user, why error) error {
 	return &phases.Fault{
-		What: fmt.Sprintf("%s cannot be used", t.file(u)), Why: why, Fixes: []string{t.regenerate(u)},
+		What: fmt.Sprintf("%s cannot be used", t.file(u)), Why: why, Fixes: nodeinfo.Words(t.regenerate(u)),
 	}
 }
 
@@ -143,34 +144,34 @@ func (t *Task) foreign(u user) error {
 	return &phases.Fault{
 		What: fmt.Sprintf("%s belongs to another cluster", t.file(u)),
 		Why:  fmt.Errorf("%w than the one in %s", errOtherCA, t.caCert()),
-		Fixes: []string{
+		Fixes: nodeinfo.Words(
 			fmt.Sprintf("if this node is still part of that cluster, put its CA back into %s and %s", t.caCert(), t.caKey()),
-			"if not, " + t.regenerate(u),
-		},
+			"if not, "+t.regenerate(u),
+		),
 	}
 }
 
 func (t *Task) badCA(problems keypair.Problems) error {
 	return &phases.Fault{
 		What: fmt.Sprintf("%s cannot be used", problems[0].File), Why: problems[0].Err,
-		Fixes: problems[:1].Fixes(fmt.Sprintf("put the cluster's CA into %s and %s", t.caCert(), t.caKey())),
+		Fixes: nodeinfo.Words(problems[:1].Fixes(fmt.Sprintf("put the cluster's CA into %s and %s", t.caCert(), t.caKey()))...),
 	}
 }
 
 func (t *Task) missingCA(u user, command string) error {
 	return &phases.Fault{
 		What:  fmt.Sprintf("%s is missing, which %s needs", t.caCert(), t.file(u)),
-		Fixes: []string{"make it: " + command},
+		Fixes: nodeinfo.Words("make it: " + command),
 	}
 }
 
 func (t *Task) lostCA(u user) error {
 	return &phases.Fault{
 		What: fmt.Sprintf("%s exists, but the CA it belongs to does not: %s", t.file(u), t.caCert()),
-		Fixes: []string{
+		Fixes: nodeinfo.Words(
 			fmt.Sprintf("put %s and %s back, for instance from a backup", t.caCert(), t.caKey()),
-			"or, for a new cluster, " + t.regenerate(u),
-		},
+			"or, for a new cluster, "+t.regenerate(u),
+		),
 	}
 }
 
@@ -187,11 +188,11 @@ func (t *Task) externalCA(list ...user) error {
 	return &phases.Fault{
 		What: fmt.Sprintf(what, strings.Join(missing, ", ")),
 		Why:  fmt.Errorf("%s does not exist, so the CA is external: %w", t.caKey(), certs.ErrExternalCA),
-		Fixes: []string{
+		Fixes: nodeinfo.Words(
 			"make them with private keys, and the signing requests: hactl certs generate-csr",
 			fmt.Sprintf("sign each NAME.conf.csr with the external CA and put the certificate and %s into NAME.conf", t.caCert()),
-			"or put the CA's key there: " + t.caKey(),
-		},
+			"or put the CA's key there: "+t.caKey(),
+		),
 	}
 }
 

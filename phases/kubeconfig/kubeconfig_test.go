@@ -340,8 +340,8 @@ func TestRefusals(t *testing.T) {
 			if c.is != nil && !c.is(err) {
 				t.Errorf("%s: got %v", c.reason, err)
 			}
-			if text := err.Error() + strings.Join(fault.Fixes, " "); len(fault.Fixes) == 0 || !strings.Contains(text, c.text) {
-				t.Errorf("%q is neither in %v nor in %q", c.text, err, fault.Fixes)
+			if text := err.Error() + strings.Join(fault.Fixes.Texts(), " "); len(fault.Fixes) == 0 || !strings.Contains(text, c.text) {
+				t.Errorf("%q is neither in %v nor in %q", c.text, err, fault.Fixes.Texts())
 			}
 			if p := Problems(t.Context(), task); len(p) != c.count {
 				t.Errorf("%d problems, want %d: %v", len(p), c.count, p)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -34,13 +35,13 @@ func ForPerson(ctx context.Context, t *Task, p Person) (data []byte, until time.
 	case ca.Cert == nil:
 		return nil, until, &phases.Fault{
 			What:  t.caCert() + " is not on this machine",
-			Fixes: []string{"run on a control-plane node", "or name the directory in the configuration: --config FILE, certificatesDir"},
+			Fixes: nodeinfo.Words("run on a control-plane node", "or name the directory in the configuration: --config FILE, certificatesDir"),
 		}
 	case p.Token == "" && ca.Key == nil:
 		return nil, until, &phases.Fault{
 			What:  t.caKey() + " is not on this machine, so hactl cannot make a certificate",
 			Why:   certs.ErrExternalCA,
-			Fixes: []string{"let the external CA sign a client certificate for the user", "or give the user a token: --token"},
+			Fixes: nodeinfo.Words("let the external CA sign a client certificate for the user", "or give the user a token: --token"),
 		}
 	case p.Token == "":
 		leaf := certs.Leaf{

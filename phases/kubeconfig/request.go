@@ -9,6 +9,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
 )
@@ -106,6 +107,6 @@ func (t *Task) badRequest(u user, why error) error {
 	return &phases.Fault{
 		What:  fmt.Sprintf("%s is not the signing request that this node needs", t.request(u)),
 		Why:   why,
-		Fixes: []string{fmt.Sprintf("remove %s and run again: hactl makes what is missing", t.request(u))},
+		Fixes: nodeinfo.Words(fmt.Sprintf("remove %s and run again: hactl makes what is missing", t.request(u))),
 	}
 }

@@ -96,8 +96,8 @@ func TestExternalCA(t *testing.T) {
 	}
 	for _, p := range list {
 		var fault *phases.Fault
-		if !errors.As(p, &fault) || strings.Contains(strings.Join(fault.Fixes, " "), "anew") {
-			t.Errorf("hactl cannot make what it offers: %v, %q", p, fault.Fixes)
+		if !errors.As(p, &fault) || strings.Contains(strings.Join(fault.Fixes.Texts(), " "), "anew") {
+			t.Errorf("hactl cannot make what it offers: %v, %q", p, fault.Fixes.Texts())
 		}
 	}
 }

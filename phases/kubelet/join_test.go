@@ -197,7 +197,8 @@ func TestJoinStartSignedHere(t *testing.T) {
 	m, ca := newJoiner(t)
 	m.task.Join.Bootstrap, m.task.Join.Worker = nil, false
 	var fault *phases.Fault
-	if _, _, err := m.run(t, kubelet.JoinStartPhase()); !errors.As(err, &fault) || !strings.Contains(fault.Fixes[0], "hactl join phase") {
+	if _, _, err := m.run(t, kubelet.JoinStartPhase()); !errors.As(err, &fault) ||
+		!strings.Contains(fault.Fixes.Texts()[0], "hactl join phase") {
 		t.Errorf("without kubelet.conf: %v, want a fault that names the phase", err)
 	}
 	m.got(t, ca)

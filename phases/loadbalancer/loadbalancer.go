@@ -143,7 +143,7 @@ func fault(what string, exit phases.Code, problems []*phases.Fault) error {
 	var lines, fixes []string
 	for _, p := range problems {
 		lines = append(lines, p.Error())
-		fixes = append(fixes, p.Fixes...)
+		fixes = append(fixes, p.Fixes.Texts()...)
 	}
 	return exit.Fault(fmt.Sprintf("%s, for %d reasons", what, len(problems)), errors.New(strings.Join(lines, "\n")), fixes...)
 }

@@ -91,7 +91,7 @@ func TestNoServers(t *testing.T) {
 	}}
 	_, err := loadbalancer.New(t.Context(), m, loadbalancer.Input{Program: "haproxy", Kubeconfig: "/admin.conf"})
 	var fault *phases.Fault
-	if !errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes, " "), "--server") {
+	if !errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes.Texts(), " "), "--server") {
 		t.Errorf("got %v", err)
 	}
 }

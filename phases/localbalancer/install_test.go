@@ -125,7 +125,8 @@ func TestInstall(t *testing.T) {
 		t.Errorf("kube-proxy may use it: %v", err)
 	}
 	var lacking *phases.Fault // without the port in the command, the balancer would stay at its own
-	if err := Lacking(t.Context(), w.API(""), 7443); !errors.As(err, &lacking) || !strings.Contains(err.Error(), "worker-1") || !strings.HasSuffix(lacking.Fixes[0], "--bind-port 7443") {
+	if err := Lacking(t.Context(), w.API(""), 7443); !errors.As(err, &lacking) || !strings.Contains(err.Error(), "worker-1") ||
+		!strings.HasSuffix(lacking.Fixes.Texts()[0], "--bind-port 7443") {
 		t.Errorf("at another port, the worker has none: %+v", err)
 	}
 	state, err := w.Read(t.Context())

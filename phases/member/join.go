@@ -198,13 +198,13 @@ const retryJoin = "then run the same join again"
 // words are the names and commands for nodes, in a join.
 func (t *JoinTask) words() membership.Words {
 	w := words()
-	w.MakeRoom = w.Offer(
+	w.MakeRoom = nodeinfo.Offer(
 		nodeinfo.Here.Run("if this node need not keep anything", "hactl reset"),
 		nodeinfo.Here.Run("to keep the data, move it aside", etcd.SetAside(t.Cluster.Etcd.Local.DataDir)))
-	w.Logs = w.Offer(
+	w.Logs = nodeinfo.Offer(
 		nodeinfo.Here.Run("see what etcd says", "crictl logs $(crictl ps -a --name etcd -q | head -1)"),
 		nodeinfo.Here.Run("see what the kubelet says", "journalctl -xeu kubelet"))
-	w.Lost = w.Offer(nodeinfo.Here.Run("on this node", "hactl reset"))[0]
+	w.Lost = nodeinfo.Here.Run("on this node", "hactl reset")
 	return w
 }
 

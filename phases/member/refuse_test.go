@@ -155,7 +155,7 @@ func explain(to *bytes.Buffer, name string, err error) {
 	if fault.Why != nil {
 		fmt.Fprintf(to, "  why   %v\n", fault.Why)
 	}
-	for _, fix := range fault.Fixes {
+	for _, fix := range fault.Fixes.Texts() {
 		fmt.Fprintf(to, "  fix   %s\n", fix)
 	}
 }

@@ -269,7 +269,8 @@ func TestRemoveRefused(t *testing.T) {
 				}
 				o := do(t.Context(), member.RemovePhase(), n.removeTask())
 				var fault *phases.Fault
-				if !errors.As(o.err, &fault) || fault.Code() != phases.CodeUnsafe || !strings.Contains(strings.Join(fault.Fixes, "\n"), "--force") {
+				if !errors.As(o.err, &fault) || fault.Code() != phases.CodeUnsafe ||
+					!strings.Contains(strings.Join(fault.Fixes.Texts(), "\n"), "--force") {
 					t.Fatalf("%s: want a refusal that names --force, got %v", c.reason, o.err)
 				}
 				explain(&text, name, o.err)

@@ -11,7 +11,7 @@ import (
 func TestLogCommandIsOneAction(t *testing.T) {
 	task := &JoinTask{}
 	task.Cluster = &config.Cluster{Etcd: config.Etcd{Local: &config.LocalEtcd{}}}
-	_, actions := phases.FixesOf(task.words().NotStarted(&wait.TimeoutError{}))
+	actions := phases.FixesOf(task.words().NotStarted(&wait.TimeoutError{})).Commands()
 	if len(actions) == 0 || actions[0].Command != "crictl logs $(crictl ps -a --name etcd -q | head -1)" {
 		t.Errorf("got %+v", actions)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
 )
@@ -39,7 +40,7 @@ func (t *Task) examineAccount(ctx context.Context) (keypair.Account, phases.Stat
 	switch {
 	case len(problems) > 0 && a.Key != nil && a.Public != nil:
 		fault.What = public + " is not the public key of " + key
-		fault.Fixes = []string{"put the right pair there", "or " + t.remove(accountPub) + " from " + key}
+		fault.Fixes = nodeinfo.Words("put the right pair there", "or "+t.remove(accountPub)+" from "+key)
 	case len(problems) > 0 && a.Key != nil:
 		return a, phases.Missing, t.unreadable(problems, true, accountPub) // it is derived from the private key
 	case len(problems) > 0:
@@ -47,7 +48,7 @@ func (t *Task) examineAccount(ctx context.Context) (keypair.Account, phases.Stat
 	case a.Key == nil && a.Public != nil:
 		fault.What = fmt.Sprintf("%s exists, but its private key %s does not", public, key)
 		fault.Why = errors.New("with another key, all service account tokens of the cluster would be invalid")
-		fault.Fixes = []string{"put " + key + " back", "or " + t.remove(accountPub)}
+		fault.Fixes = nodeinfo.Words("put "+key+" back", "or "+t.remove(accountPub))
 	case a.Public == nil:
 		return a, phases.Missing, nil
 	default:

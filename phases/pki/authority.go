@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
 )
@@ -65,7 +66,8 @@ func (t *Task) leaves(list []item) (leaves []certs.Leaf) {
 func (t *Task) badCA(it item, problems keypair.Problems) error {
 	return &phases.Fault{
 		What: t.path(it.cert()) + " cannot be used as a CA", Why: problems,
-		Fixes: problems.Fixes(fmt.Sprintf("put the right CA and its key into %s and %s", t.path(it.cert()), t.path(it.key()))),
+		Fixes: nodeinfo.Words(problems.Fixes(fmt.Sprintf("put the right CA and its key into %s and %s",
+			t.path(it.cert()), t.path(it.key())))...),
 	}
 }
 
@@ -91,10 +93,10 @@ func (t *Task) lostCA(it item, leafs []string) error {
 	return &phases.Fault{
 		What: t.path(it.cert()) + " is missing",
 		Why:  fmt.Errorf("%s exists, which it signed", t.path(leafs[0])),
-		Fixes: []string{
+		Fixes: nodeinfo.Words(
 			fmt.Sprintf("put %s and %s back, for instance from a backup", t.path(it.cert()), t.path(it.key())),
-			"or, for a new CA, " + t.remove(leafs...),
-		},
+			"or, for a new CA, "+t.remove(leafs...),
+		),
 	}
 }
 
@@ -127,7 +129,8 @@ func checkShared(ctx context.Context, t *Task) error {
 		} else if problems := t.judgeCA(it, p, issued(it)); len(problems) > 0 {
 			return &phases.Fault{
 				What: t.path(it.cert()) + " is not a CA of the cluster", Why: problems,
-				Fixes: problems.Fixes(fmt.Sprintf("move %s and %s away, then %s", t.path(it.cert()), t.path(it.key()), downloadText)),
+				Fixes: nodeinfo.Words(problems.Fixes(fmt.Sprintf("move %s and %s away, then %s",
+					t.path(it.cert()), t.path(it.key()), downloadText))...),
 			}
 		}
 	}
@@ -146,6 +149,6 @@ func checkShared(ctx context.Context, t *Task) error {
 	}
 	return &phases.Fault{
 		What:  "files of the cluster are missing on this node: " + strings.Join(missing, ", "),
-		Fixes: []string{downloadText},
+		Fixes: nodeinfo.Words(downloadText),
 	}
 }

@@ -101,13 +101,13 @@ func TestUsersCARefused(t *testing.T) {
 			if !errors.As(err, &fault) || len(fault.Fixes) == 0 {
 				t.Fatalf("got %v", err)
 			}
-			text := strings.Join(fault.Fixes, " ")
+			text := strings.Join(fault.Fixes.Texts(), " ")
 			if !strings.Contains(err.Error()+text, c.text) {
-				t.Errorf("%q is neither in %v nor in %q", c.text, err, fault.Fixes)
+				t.Errorf("%q is neither in %v nor in %q", c.text, err, fault.Fixes.Texts())
 			}
 			for _, ca := range []string{"ca.crt", "ca.key"} {
 				if _, after, found := strings.Cut(text, "remove "); found && strings.Contains(after, ca) {
-					t.Errorf("a fix removes the user's CA: %q", fault.Fixes)
+					t.Errorf("a fix removes the user's CA: %q", fault.Fixes.Texts())
 				}
 			}
 			if len(snapshot(t, task)) != len(files) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -83,12 +84,13 @@ func checkEtcdCA(ctx context.Context, t *Task) error {
 	bring := fmt.Sprintf(fromEtcdHost, t.NodeName, t.AdvertiseAddress, dir)
 	if p.Cert == nil {
 		return &phases.Fault{
-			What:  t.path(ca.cert()) + " is missing on this host: it is the etcd cluster's",
-			Fixes: []string{bring, fmt.Sprintf("or copy %s and %s from there, if this host may have the key", t.path(ca.cert()), t.path(ca.key()))},
+			What: t.path(ca.cert()) + " is missing on this host: it is the etcd cluster's",
+			Fixes: nodeinfo.Words(bring,
+				fmt.Sprintf("or copy %s and %s from there, if this host may have the key", t.path(ca.cert()), t.path(ca.key()))),
 		}
 	}
 	if problems := t.judgeCA(ca, p, issued(ca)); len(problems) > 0 {
-		return &phases.Fault{What: t.path(ca.cert()) + " is not a CA of etcd", Why: problems, Fixes: problems.Fixes(bring)}
+		return &phases.Fault{What: t.path(ca.cert()) + " is not a CA of etcd", Why: problems, Fixes: nodeinfo.Words(problems.Fixes(bring)...)}
 	}
 	if p.Key != nil {
 		return nil
@@ -109,7 +111,7 @@ func checkEtcdCA(ctx context.Context, t *Task) error {
 	return &phases.Fault{
 		What:  "certificates of this host are missing: " + strings.Join(missing, ", "),
 		Why:   fmt.Errorf("making them needs the key of etcd's CA: %w", certs.ErrExternalCA),
-		Fixes: []string{bring, "or copy " + t.path(ca.key()) + " from there, if this host may have the key"},
+		Fixes: nodeinfo.Words(bring, "or copy "+t.path(ca.key())+" from there, if this host may have the key"),
 	}
 }
 
@@ -124,7 +126,7 @@ func ForEtcdMember(ctx context.Context, t Task) (host.Files, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, &phases.Fault{
 				What: file + " is missing, which signs the certificates of members", Why: certs.ErrExternalCA,
-				Fixes: []string{"run this on the host where hactl etcd init ran"},
+				Fixes: nodeinfo.Words("run this on the host where hactl etcd init ran"),
 			}
 		}
 		if err == nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
 )
@@ -87,7 +88,7 @@ func (t *Task) makeLeaf(ctx context.Context, it item, from source) error {
 	if problems := certs.Verify(*pair, x.ca.Cert, it.leaf(t), t.now()); len(problems) > 0 {
 		return &phases.Fault{
 			What: fmt.Sprintf("%s cannot sign %s: clients would refuse it", t.path(lookup(it.ca).cert()), t.path(it.cert())), Why: problems,
-			Fixes: []string{"use another CA, or let hactl make one: it does if there is none"},
+			Fixes: nodeinfo.Words("use another CA, or let hactl make one: it does if there is none"),
 		}
 	}
 	return t.put(ctx, it.cert(), certs.EncodeCert(pair.Cert), certPerm)
@@ -99,7 +100,7 @@ func (t *Task) missingCA(it, ca item, p certs.Pair, from source) error {
 	}
 	return &phases.Fault{
 		What:  fmt.Sprintf("%s is missing, which signs %s", t.path(ca.cert()), t.path(it.cert())),
-		Fixes: []string{from(ca)},
+		Fixes: nodeinfo.Words(from(ca)),
 	}
 }
 
@@ -119,18 +120,18 @@ func (t *Task) externalCA(list ...item) error {
 	return &phases.Fault{
 		What: fmt.Sprintf(what, strings.Join(missing, ", ")),
 		Why:  fmt.Errorf("%s is missing, so the CA is external: %w", strings.Join(keys, ", "), certs.ErrExternalCA),
-		Fixes: []string{
+		Fixes: nodeinfo.Words(
 			"make the private keys and the signing requests: hactl certs generate-csr",
 			"sign each NAME.csr with the external CA and save the certificate next to it as NAME.crt",
-			"or put the CA's key there: " + strings.Join(keys, ", "),
-		},
+			"or put the CA's key there: "+strings.Join(keys, ", "),
+		),
 	}
 }
 
 func (t *Task) halfPair(it item) error {
 	return &phases.Fault{
 		What:  fmt.Sprintf("%s exists, but its private key %s does not", t.path(it.cert()), t.path(it.key())),
-		Fixes: []string{"put " + t.path(it.key()) + " back", "or " + t.remove(it.cert())},
+		Fixes: nodeinfo.Words("put "+t.path(it.key())+" back", "or "+t.remove(it.cert())),
 	}
 }
 
@@ -139,5 +140,8 @@ func (t *Task) badLeaf(it, ca item, x exam, problems keypair.Problems) error {
 	if x.ca.Key == nil {
 		fix = fmt.Sprintf("issue %s and %s again with the external CA of %s", t.path(it.cert()), t.path(it.key()), t.path(ca.cert()))
 	}
-	return &phases.Fault{What: t.path(it.cert()) + " is not the certificate this node needs", Why: problems, Fixes: problems.Fixes(fix)}
+	return &phases.Fault{
+		What: t.path(it.cert()) + " is not the certificate this node needs", Why: problems,
+		Fixes: nodeinfo.Words(problems.Fixes(fix)...),
+	}
 }

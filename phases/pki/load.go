@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
 )
@@ -50,7 +51,7 @@ func (t *Task) unreadable(problems keypair.Problems, replaceable bool, files ...
 	if replaceable {
 		fix += ", or " + t.remove(files...)
 	}
-	return &phases.Fault{What: problems[0].File + " cannot be read", Why: problems[0].Err, Fixes: problems[:1].Fixes(fix)}
+	return &phases.Fault{What: problems[0].File + " cannot be read", Why: problems[0].Err, Fixes: nodeinfo.Words(problems[:1].Fixes(fix)...)}
 }
 
 // key returns the key that an interrupted run left in the file, or makes and writes

@@ -116,8 +116,8 @@ func TestRefusals(t *testing.T) {
 			if len(fault.Fixes) == 0 {
 				t.Error("no fix")
 			}
-			if !strings.Contains(err.Error()+strings.Join(fault.Fixes, " "), c.text) {
-				t.Errorf("%q is neither in %v nor in %q", c.text, err, fault.Fixes)
+			if !strings.Contains(err.Error()+strings.Join(fault.Fixes.Texts(), " "), c.text) {
+				t.Errorf("%q is neither in %v nor in %q", c.text, err, fault.Fixes.Texts())
 			}
 			if p := Problems(t.Context(), task); len(p) != c.count {
 				t.Errorf("%d problems, want %d: %v", len(p), c.count, p)
@@ -138,8 +138,8 @@ func TestAPhaseAloneNamesWhatItMisses(t *testing.T) {
 		if !errors.As(err, &fault) {
 			t.Fatalf("%s: got %v", phase, err)
 		}
-		if !slices.ContainsFunc(fault.Fixes, func(f string) bool { return strings.HasSuffix(f, want) }) {
-			t.Errorf("%s: fixes %q, want %q", phase, fault.Fixes, want)
+		if !slices.ContainsFunc(fault.Fixes.Texts(), func(f string) bool { return strings.HasSuffix(f, want) }) {
+			t.Errorf("%s: fixes %q, want %q", phase, fault.Fixes.Texts(), want)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func TestJoinNeverMakesAnAuthority(t *testing.T) {
 	task := newTask()
 	_, err := run(t, JoinPhase(), task)
 	var fault *phases.Fault
-	if !errors.As(err, &fault) || !strings.Contains(fault.What, "sa.key") || !strings.Contains(fault.Fixes[0], "download-certs") {
+	if !errors.As(err, &fault) || !strings.Contains(fault.What, "sa.key") || !strings.Contains(fault.Fixes.Texts()[0], "download-certs") {
 		t.Errorf("got %v", err)
 	}
 	if files := snapshot(t, task); len(files) != 0 {

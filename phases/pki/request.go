@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -87,6 +88,6 @@ func (t *Task) badRequest(it item, why error) error {
 	return &phases.Fault{
 		What:  fmt.Sprintf("%s is not the signing request that this node needs", t.path(it.request())),
 		Why:   why,
-		Fixes: []string{t.remove(it.request())},
+		Fixes: nodeinfo.Words(t.remove(it.request())),
 	}
 }

@@ -145,7 +145,7 @@ func TestCreationWithTheController(t *testing.T) {
 	inPolicyCluster(t, "NamesTheWayWithoutIt", func(c *policyCluster) {
 		c.states["cp-1"] = waiting("CrashLoopBackOff")
 		fault, is := errors.AsType[*phases.Fault](c.install(usual))
-		if !is || !slices.Contains(fault.Fixes, netpolicy.GoOnWithout) {
+		if !is || !slices.Contains(fault.Fixes.Texts(), netpolicy.GoOnWithout) {
 			c.t.Errorf("got %+v", fault)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/firewall"
 )
@@ -45,21 +46,21 @@ func (i *inspection) etcdHostChecks() []phases.Check {
 
 // etcdAddress is advertised, in the words of etcd hosts.
 func (t *Task) etcdAddress(ctx context.Context) error {
-	return withFixes(t.advertised(ctx), func([]string) []string {
-		return []string{"use one that it has: --advertise-address ADDRESS; to see them: ip address"}
+	return withFixes(t.advertised(ctx), func(nodeinfo.Fixes) nodeinfo.Fixes {
+		return nodeinfo.Words("use one that it has: --advertise-address ADDRESS; to see them: ip address")
 	})
 }
 
 // etcdRoom is empty, in the words of etcd hosts.
 func (i *inspection) etcdRoom(ctx context.Context) error {
-	return withFixes(i.empty(ctx), func(fixes []string) []string {
+	return withFixes(i.empty(ctx), func(fixes nodeinfo.Fixes) nodeinfo.Fixes {
 		// The first of two is hactl reset, which is not for etcd hosts.
-		return []string{fixes[len(fixes)-1], "or use another directory: --data-dir DIR"}
+		return fixes[len(fixes)-1:].And("or use another directory: --data-dir DIR")
 	})
 }
 
 // withFixes replaces the fixes of a fault.
-func withFixes(err error, fixes func([]string) []string) error {
+func withFixes(err error, fixes func(nodeinfo.Fixes) nodeinfo.Fixes) error {
 	var f *phases.Fault
 	if errors.As(err, &f) {
 		f.Fixes = fixes(f.Fixes)

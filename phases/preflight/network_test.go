@@ -46,7 +46,7 @@ func TestReportKeepsActions(t *testing.T) {
 	task.Resolve = func(context.Context, string) ([]netip.Addr, error) { return nil, nil }
 	one := failure("ControlPlaneEndpoint", task.endpointResolves(t.Context()))
 	for _, failures := range [][]Failure{{one}, {one, {Check: "Mem"}}} {
-		_, actions := phases.FixesOf(&Report{Failures: failures})
+		actions := phases.FixesOf(&Report{Failures: failures}).Commands()
 		if len(actions) != 2 || actions[1].Command != "echo 'ADDRESS api' >> /etc/hosts" {
 			t.Errorf("got %+v", actions)
 		}

@@ -93,7 +93,7 @@ func (t *Task) pull(ctx context.Context, image string) error {
 // offerToGoWithout adds a fix for the one image that a cluster can do without.
 func offerToGoWithout(image string, err error) error {
 	if fault, is := errors.AsType[*phases.Fault](err); is && podparts.Policies.Runs(image) {
-		fault.Fixes = append(fault.Fixes, netpolicy.GoOnWithout)
+		fault.Fixes = fault.Fixes.And(netpolicy.GoOnWithout)
 	}
 	return err
 }

@@ -34,8 +34,8 @@ func TestPullFailures(t *testing.T) {
 			if err := n.pull(t.Context(), "mirror:5000/pause:3"); !errors.As(err, &f) || !errors.Is(err, cause) {
 				t.Fatalf("%s: got %v", answer, err)
 			}
-			if attempts != c.attempts || !strings.Contains(strings.Join(f.Fixes, "\n"), c.fix) {
-				t.Errorf("%s: %d attempts and %q, want %+v", answer, attempts, f.Fixes, c)
+			if attempts != c.attempts || !strings.Contains(strings.Join(f.Fixes.Texts(), "\n"), c.fix) {
+				t.Errorf("%s: %d attempts and %q, want %+v", answer, attempts, f.Fixes.Texts(), c)
 			}
 		})
 	}

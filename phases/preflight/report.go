@@ -12,12 +12,10 @@ import (
 
 // Failure is one thing that is wrong.
 type Failure struct {
-	Check string   // the name that --ignore-preflight-errors knows
-	What  string   // one line, without full stop
-	Why   error    // the cause, may be nil
-	Fixes []string // commands or instructions, in order
-	// Actions are those of the Fixes that have a command.
-	Actions []nodeinfo.Action
+	Check string // the name that --ignore-preflight-errors knows
+	What  string // one line, without full stop
+	Why   error  // the cause, may be nil
+	Fixes nodeinfo.Fixes
 
 	err error // as the check returned it, unless What and Why hold all of it
 }
@@ -34,10 +32,10 @@ func (f *Failure) Unwrap() error {
 }
 
 // Fix returns how to fix it.
-func (f *Failure) Fix() []string { return f.Fixes }
+func (f *Failure) Fix() []string { return f.Fixes.Texts() }
 
-// FixActions returns those of the fixes that have a command.
-func (f *Failure) FixActions() []nodeinfo.Action { return f.Actions }
+// FixActions returns the same as data.
+func (f *Failure) FixActions() []nodeinfo.Action { return f.Fixes }
 
 func (f *Failure) isWarning() bool {
 	_, is := errors.AsType[phases.WarningError](f.err)
@@ -88,31 +86,20 @@ func (r *Report) Unwrap() []error {
 
 // Fix returns how to fix all of them, each line with its check if there are
 // several, and how to ignore what may be intentional.
-func (r *Report) Fix() []string {
-	var fixes []string
-	for _, f := range r.Failures {
-		for _, fix := range f.Fixes {
-			if len(r.Failures) > 1 {
-				fix = f.Check + ": " + fix
-			}
-			fixes = append(fixes, fix)
-		}
-	}
-	if flag := r.IgnoreFlag(); flag != "" {
-		fixes = append(fixes, "or, if this is intentional: "+flag)
-	}
-	return fixes
-}
+func (r *Report) Fix() []string { return nodeinfo.Fixes(r.FixActions()).Texts() }
 
-// FixActions returns those of the fixes that have a command.
+// FixActions returns the same as data.
 func (r *Report) FixActions() (list []nodeinfo.Action) {
 	for _, f := range r.Failures {
-		for _, a := range f.Actions {
+		for _, a := range f.Fixes {
 			if len(r.Failures) > 1 {
 				a = a.Under(f.Check)
 			}
 			list = append(list, a)
 		}
+	}
+	if flag := r.IgnoreFlag(); flag != "" {
+		list = append(list, nodeinfo.Say("or, if this is intentional: "+flag))
 	}
 	return list
 }
@@ -150,9 +137,9 @@ func failure(check string, err error) Failure {
 	// The fault itself is not kept: a caller that looks for a fault in a report
 	// must not mistake one of many for the whole.
 	if f, ok := err.(*phases.Fault); ok {
-		return Failure{Check: check, What: f.What, Why: f.Why, Fixes: f.Fixes, Actions: f.Actions}
+		return Failure{Check: check, What: f.What, Why: f.Why, Fixes: f.Fixes}
 	}
 	f := Failure{Check: check, What: err.Error(), err: err}
-	f.Fixes, f.Actions = phases.FixesOf(err)
+	f.Fixes = phases.FixesOf(err)
 	return f
 }

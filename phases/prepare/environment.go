@@ -35,8 +35,9 @@ func (t *Task) checkEnvironment(ctx context.Context) error {
 		}
 	}
 	if fault := resolver.Loop(ctx, t.Host, t.Cluster.Kubelet.ResolverConfig); fault != nil && !t.Cluster.DNS.Disabled && !t.ignores(resolver.CheckName) {
-		fault.Fixes = append(fault.Fixes,
-			"or, if the Corefile forwards elsewhere, add "+resolver.CheckName+" to --ignore-preflight-errors or nodeRegistration.ignorePreflightErrors")
+		fault.Fixes = fault.Fixes.And(
+			"or, if the Corefile forwards elsewhere, add " + resolver.CheckName +
+				" to --ignore-preflight-errors or nodeRegistration.ignorePreflightErrors")
 		return fault
 	}
 	if t.ignores(proxyenv.CheckName) {

@@ -57,8 +57,9 @@ func TestAMachineThatCannotWorkIsRefusedUnchanged(t *testing.T) {
 		if !refused || m.changes > 0 {
 			t.Fatalf("%s: refused: %t, after %d changes", name, refused, m.changes)
 		}
-		if fault.Code() != phases.CodePreflight || !strings.Contains(fault.Error(), c.cause) || !strings.Contains(fault.Fixes[0], c.fix) {
-			t.Errorf("%s: exit code %d: %v: %q", name, fault.Code(), fault, fault.Fixes)
+		if fault.Code() != phases.CodePreflight || !strings.Contains(fault.Error(), c.cause) ||
+			!strings.Contains(fault.Fixes.Texts()[0], c.fix) {
+			t.Errorf("%s: exit code %d: %v: %q", name, fault.Code(), fault, fault.Fixes.Texts())
 		}
 	}
 }

@@ -72,7 +72,7 @@ func wantRefusal(t *testing.T, m *machine, parts ...string) {
 		t.Fatalf("want a refusal without changes, got %v after %d", fault, m.changes)
 	}
 	for _, part := range parts {
-		if text := fault.Error() + "\n" + strings.Join(fault.Fixes, "\n"); !strings.Contains(text, part) {
+		if text := fault.Error() + "\n" + strings.Join(fault.Fixes.Texts(), "\n"); !strings.Contains(text, part) {
 			t.Errorf("no %q in:\n%s", part, text)
 		}
 	}

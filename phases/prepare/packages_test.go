@@ -44,7 +44,7 @@ func (r *recorder) note(format string, args ...any) {
 
 func (r *recorder) noteError(err error) {
 	if fault, is := errors.AsType[*phases.Fault](err); is {
-		r.note("exit %d: %v; %s", fault.Code(), fault, strings.Join(fault.Fixes, "; "))
+		r.note("exit %d: %v; %s", fault.Code(), fault, strings.Join(fault.Fixes.Texts(), "; "))
 	} else if err != nil {
 		r.note("%v", err)
 	}

@@ -22,7 +22,7 @@ func TestKernelWithoutIPSetNamesTheWayWithoutPolicies(t *testing.T) {
 		}
 		err := m.prepare()
 		fault, is := errors.AsType[*phases.Fault](err)
-		if !is || !strings.Contains(fault.Error(), "ip_set") || !slices.Contains(fault.Fixes, netpolicy.GoOnWithout) {
+		if !is || !strings.Contains(fault.Error(), "ip_set") || !slices.Contains(fault.Fixes.Texts(), netpolicy.GoOnWithout) {
 			t.Errorf("%s: got %v", reason, err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/templates"
@@ -184,18 +185,18 @@ func (t *Task) read(ctx context.Context, list []templates.SharedFile) (files map
 func (t *Task) absent(f templates.SharedFile) error {
 	fault := &phases.Fault{
 		What:  "the certificates cannot be uploaded: " + f.Path + " does not exist",
-		Fixes: []string{"make it with: hactl init phase certs all"},
+		Fixes: nodeinfo.Words("make it with: hactl init phase certs all"),
 	}
 	switch {
 	case f.Key == "ca.key" || f.Key == "front-proxy-ca.key":
 		fault.What = "the certificates cannot be uploaded: " + f.Path + " is not on this node, so this CA is external"
-		fault.Fixes = []string{
+		fault.Fixes = nodeinfo.Words(
 			"omit --upload-certs and copy the certificates from that CA to each control-plane node",
-			"or put " + f.Path + " here and run the same command again",
-		}
+			"or put "+f.Path+" here and run the same command again",
+		)
 		fault.Exit = phases.CodeUsage
 	case t.Cluster.ForeignEtcd() != nil && path.Dir(f.Path) != t.Cluster.CertificatesDir:
-		fault.Fixes = []string{"copy it from a node of the external etcd cluster and run the same command again"}
+		fault.Fixes = nodeinfo.Words("copy it from a node of the external etcd cluster and run the same command again")
 	}
 	return fault
 }
@@ -207,7 +208,7 @@ func (t *Task) key(fix string) ([certs.CertificateKeySize]byte, error) {
 		return key, &phases.Fault{
 			What:  "the certificate key cannot be used",
 			Why:   err,
-			Fixes: []string{fix},
+			Fixes: nodeinfo.Words(fix),
 			Exit:  phases.CodeUsage,
 		}
 	}

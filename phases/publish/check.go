@@ -14,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/templates"
@@ -136,13 +137,13 @@ func filled(s *corev1.Secret) int {
 }
 
 func badKey(what string, why error, fixes ...string) error {
-	return &phases.Fault{What: what, Why: why, Fixes: append(fixes, uploadAgain, takeKey)}
+	return &phases.Fault{What: what, Why: why, Fixes: nodeinfo.Words(append(fixes, uploadAgain, takeKey)...)}
 }
 
 func tampered(format string, args ...any) error {
 	return &phases.Fault{
 		What: "the uploaded certificates cannot be trusted", Why: fmt.Errorf("%w: "+format, append([]any{errTampered}, args...)...),
-		Fixes: []string{"find out who changed the Secret", uploadAgain, takeKey},
+		Fixes: nodeinfo.Words("find out who changed the Secret", uploadAgain, takeKey),
 		Exit:  phases.CodeUnsafe,
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/templates"
@@ -130,9 +131,9 @@ func explain(err error) error {
 	return &phases.Fault{
 		What: "this user lacks the rights that hactl needs",
 		Why:  err,
-		Fixes: []string{
-			"on the first control-plane node: hactl init phase upload-config kubeadm --kubeconfig " + config.KubernetesDir + "/super-admin.conf",
+		Fixes: nodeinfo.Words(
+			"on the first control-plane node: hactl init phase upload-config kubeadm --kubeconfig "+config.KubernetesDir+"/super-admin.conf",
 			"then run the same command again",
-		},
+		),
 	}
 }

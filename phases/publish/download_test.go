@@ -406,8 +406,9 @@ func TestCheckKey(t *testing.T) {
 			if !errors.As(err, &fault) || !errors.Is(err, c.is) || !strings.Contains(fault.What, c.what) {
 				t.Fatalf("%s: %v, want %v and %q", c.reason, err, c.is, c.what)
 			}
-			if text := strings.Join(fault.Fixes, "\n"); !strings.Contains(text, "hactl init phase upload-certs --upload-certs") || strings.Contains(text, c.key.Reveal()) {
-				t.Errorf("%s: fixes %q", c.reason, fault.Fixes)
+			if text := strings.Join(fault.Fixes.Texts(), "\n"); !strings.Contains(text, "hactl init phase upload-certs --upload-certs") ||
+				strings.Contains(text, c.key.Reveal()) {
+				t.Errorf("%s: fixes %q", c.reason, fault.Fixes.Texts())
 			}
 			said[fault.What] = name
 		})

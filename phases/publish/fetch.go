@@ -136,16 +136,16 @@ func explainReader(err error) error {
 		return &phases.Fault{
 			What:  "the API server does not accept the token of this node",
 			Why:   err,
-			Fixes: []string{"create a new one, with usage authentication, and use the whole command that this prints: " + newToken},
+			Fixes: nodeinfo.Words("create a new one, with usage authentication, and use the whole command that this prints: " + newToken),
 		}
 	case apierrors.IsForbidden(err):
 		return &phases.Fault{
 			What: "the token of this node may not read the cluster's configuration",
 			Why:  err,
-			Fixes: []string{
+			Fixes: nodeinfo.Words(
 				"on a control-plane node: hactl init phase upload-config all",
-				"or use a token of group " + config.NodeGroup + ": " + newToken,
-			},
+				"or use a token of group "+config.NodeGroup+": "+newToken,
+			),
 		}
 	}
 	return err

@@ -70,7 +70,7 @@ func LocalPhases() []phases.Phase[Task] {
 			t.addEditedByHand(ctx)
 			fault, refused := errors.AsType[*phases.Fault](err)
 			if refused && t.together() && fault.Code() == phases.CodePreflight {
-				return phases.CodeUnsafe.Fault(fault.What, fault.Why).With(nodeinfo.Pair(fault.Fixes, fault.Actions)...)
+				return phases.CodeUnsafe.Fault(fault.What, fault.Why).With(fault.Fixes...)
 			}
 			return err
 		}},

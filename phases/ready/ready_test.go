@@ -316,7 +316,7 @@ func TestCrash(t *testing.T) {
 				if !errors.As(err, &fault) || fault.What != c.what || fault.Code() != phases.CodeFailed {
 					t.Fatalf("%s: %v, want that %s", c.reason, err, c.what)
 				}
-				text := fault.Why.Error() + "\n" + strings.Join(fault.Fixes, "\n")
+				text := fault.Why.Error() + "\n" + strings.Join(fault.Fixes.Texts(), "\n")
 				for _, want := range c.told {
 					if !strings.Contains(text, want) {
 						t.Errorf("%s: does not tell %q:\n%s", c.reason, want, text)

@@ -437,7 +437,7 @@ func TestRefused(t *testing.T) {
 }
 
 func TestResetIsNotForTheSurvivor(t *testing.T) {
-	_, actions := phases.FixesOf(refused(etcd.ErrClusters))
+	actions := phases.FixesOf(refused(etcd.ErrClusters)).Commands()
 	if len(actions) != 1 || actions[0].Place != nodeinfo.ChosenHost {
 		t.Errorf("got %+v", actions)
 	}

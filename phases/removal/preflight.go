@@ -125,7 +125,7 @@ func (t *Task) unsafe(m etcd.Member, why error) error {
 		f.Why = fmt.Errorf("%w: %d → %d voting members, of which %d must answer", why, n, n-1, etcd.Quorum(n-1))
 	}
 	if errors.Is(why, etcd.ErrLastVoter) {
-		f.Fixes, f.Actions = nodeinfo.Split(nodeinfo.Here.Run("join another control plane first", "hactl token create --control-plane"))
+		f.Fixes = nodeinfo.Offer(nodeinfo.Here.Run("join another control plane first", "hactl token create --control-plane"))
 	}
 	return f
 }
@@ -153,7 +153,7 @@ func (t *Task) unknown(ctx context.Context, r etcd.Report) error {
 		members = append(members, title(m.Member))
 	}
 	if len(members) > 0 {
-		f.Fixes = append(f.Fixes, "etcd members: "+strings.Join(members, ", "))
+		f.Fixes = f.Fixes.And("etcd members: " + strings.Join(members, ", "))
 	}
 	return f
 }

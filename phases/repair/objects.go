@@ -72,7 +72,7 @@ func (o *Objects) diagnose(ctx context.Context) (list findings, _ error) {
 		errs[i], live[i] = nil, nil
 		f := clusterFinding(kube.Title(w.Object), nodeinfo.Missing)
 		f.Addon = w.Addon
-		f.Fix, f.Actions = nodeinfo.Split(w.fixes()...)
+		f.Fix = nodeinfo.Offer(w.fixes()...)
 		list.add(f.with(nodeinfo.Write, func(ctx context.Context) error {
 			if w.Unknown != nil {
 				return w.Unknown

@@ -32,17 +32,17 @@ func (t *Task) addObstacles(ctx context.Context, f *finding, log []string) bool 
 	changes := t.changesOf(ctx, f.Thing)
 	f.Evidence = slices.Concat(evidence, unreachable, f.Evidence)
 	if i := slices.IndexFunc(holders, func(h portHolder) bool { return h.blocks(changes) }); i >= 0 {
-		f.Remedies, f.Fix, f.Actions = nil, nil, nil
+		f.Remedies, f.Fix = nil, nil
 		f.orElse(fmt.Sprintf("stop %s (process %s), or give it another port; then repair again", phases.Foreign(holders[i].Name), holders[i].PID))
 		return true
 	}
 	if t.Preflight != nil && f.Thing == config.KubeletUnit {
 		for _, fault := range t.Preflight(ctx) {
 			f.Evidence = slices.Insert(f.Evidence, 0, phases.Foreign(fault.Error()))
-			f.orElse(fault.Fixes...)
+			f.orElse(fault.Fixes.Texts()...)
 		}
 	}
-	onlyLooks := len(f.Fix) == len(f.Actions)
+	onlyLooks := len(f.Fix) == len(f.Fix.Commands())
 	if onlyLooks && len(holders)+len(unreachable)+len(changes) == 0 && readRecord(ctx, t.Host, f.Thing).Files != nil {
 		f.Evidence = append(f.Evidence, "the cause is not known: its files are those with which it has worked, and no other process holds its ports")
 	}

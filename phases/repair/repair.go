@@ -133,7 +133,7 @@ func (f *finding) with(r nodeinfo.Remedy, c cure) *finding {
 }
 
 func (f *finding) orElse(fixes ...string) *finding {
-	f.Fix = append(f.Fix, fixes...)
+	f.Fix = f.Fix.And(fixes...)
 	return f
 }
 
@@ -148,8 +148,8 @@ func (f *finding) orLook(text, command string) *finding {
 }
 
 func (f *finding) orAct(a nodeinfo.Action) *finding {
-	f.Actions = append(f.Actions, a)
-	return f.orElse(a.String())
+	f.Fix = f.Fix.With(a)
+	return f
 }
 
 func (f *finding) breaking(names ...string) *finding {
@@ -189,8 +189,8 @@ func (t *Task) Diagnose(ctx context.Context) (list []nodeinfo.Damage) {
 func (t *Task) diagnose(ctx context.Context) (list findings) {
 	if fault, lost := errors.AsType[*phases.Fault](t.Refusal(ctx)); lost {
 		f := t.found(nodeinfo.KindAddress, "its address", nodeinfo.Missing, fault.Error())
-		f.Actions = fault.Actions
-		return append(findings{f.orElse(fault.Fixes...)}, t.inTheWayOfAMove(ctx)...)
+		f.Fix = fault.Fixes
+		return append(findings{f}, t.inTheWayOfAMove(ctx)...)
 	}
 	files, pending := t.Inventory(ctx), t.pending(ctx)
 	list.add(t.examineMarks(pending)...)
@@ -333,7 +333,7 @@ func (t *Task) withFailures(f *finding) nodeinfo.Damage {
 		line, _, _ := strings.Cut(err.Error(), "\n")
 		d.Tried = append(d.Tried, fmt.Sprintf("tried to %s: %s", remedy.Text(), line))
 		if fault, is := errors.AsType[*phases.Fault](err); is && len(d.Fix) == 0 {
-			d.Fix, d.Actions = fault.Fixes, fault.Actions
+			d.Fix = fault.Fixes
 		}
 	}
 	return d

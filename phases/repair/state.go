@@ -168,7 +168,7 @@ func (t *Task) replaceMember(ctx context.Context) error {
 		advice := new(finding).orElse("if the other members can be brought back, do that, and repair again").
 			orAct(nodeinfo.Action{Text: "otherwise", Command: "hactl cluster recover", Place: nodeinfo.Operator}).
 			orElse("or, without the cluster's file, see: hactl help recovery.md")
-		return &phases.Fault{What: "the member was not replaced", Why: err, Fixes: advice.Fix, Actions: advice.Actions}
+		return &phases.Fault{What: "the member was not replaced", Why: err, Fixes: advice.Fix}
 	}
 	return nil
 }

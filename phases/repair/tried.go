@@ -51,7 +51,7 @@ func (t *inspector) WithTried(ctx context.Context, list []nodeinfo.Damage) []nod
 	}
 	for _, earlier := range t.readTried(ctx) {
 		if i := slices.IndexFunc(list, earlier.Unchanged); i >= 0 {
-			list[i].Tried, list[i].Fix, list[i].Actions = earlier.Tried, earlier.Fix, earlier.Actions
+			list[i].Tried, list[i].Fix = earlier.Tried, earlier.Fix
 		}
 	}
 	return list

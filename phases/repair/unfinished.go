@@ -55,7 +55,7 @@ func (t *Task) interrupted(p state.Pending) *finding {
 	if p.Op == state.Creation && t.Journal.Use != "" {
 		f.Thing = "hactl " + t.Journal.Use
 	}
-	f.Fix, f.Actions = nodeinfo.Split(p.Action())
+	f.Fix = nodeinfo.Offer(p.Action())
 	return f
 }
 

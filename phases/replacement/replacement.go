@@ -321,9 +321,9 @@ func (t *Task) member() *membership.Member {
 		Timeouts: t.Timeouts, Now: t.Now, Find: t.others, Dial: t.dial, Machine: t.machine(), Made: &t.made,
 		Words: membership.Words{
 			Machine: "machine", Peer: "machine with a member", Again: again, Remove: t.Remove, Leave: t.Remove + " " + t.Member,
-			Lost: "find out who removed it", Address: "another address", Directory: "--data-dir of etcd",
-			Actions:  []nodeinfo.Action{{Command: etcd.SetAside(t.old.DataDir())}},
-			MakeRoom: []string{etcd.SetAside(t.old.DataDir())}, Logs: []string{logs}, PeerLogs: status, Reach: []string{"see which members answer: " + status},
+			Lost: nodeinfo.Say("find out who removed it"), Address: "another address", Directory: "--data-dir of etcd",
+			MakeRoom: nodeinfo.Offer(nodeinfo.Here.Run("", etcd.SetAside(t.old.DataDir()))),
+			Logs:     nodeinfo.Words(logs), PeerLogs: status, Reach: []string{"see which members answer: " + status},
 		},
 	}
 }

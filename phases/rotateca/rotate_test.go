@@ -120,7 +120,7 @@ func (m *machine) refuses(r Request, code phases.Code, says string) {
 	before := m.files()
 	_, err := m.run(r)
 	var fault *phases.Fault
-	if !errors.As(err, &fault) || fault.Code() != code || !strings.Contains(fmt.Sprint(fault.What, fault.Why, fault.Fixes), says) {
+	if !errors.As(err, &fault) || fault.Code() != code || !strings.Contains(fmt.Sprint(fault.What, fault.Why, fault.Fixes.Texts()), says) {
 		m.w.t.Errorf("%s: got %v, want code %d and %q", m.name, err, code, says)
 	}
 	if !maps.EqualFunc(before, m.files(), bytes.Equal) {

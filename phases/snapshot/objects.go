@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -177,14 +178,15 @@ func (o *objects) findings() (list []phases.Finding) {
 		list = append(list, phases.Finding{
 			What: fmt.Sprintf("%d objects cannot be decrypted, such as %q", n, slices.Min(o.locked)),
 			Why:  "the snapshot does not have the key that the API server encrypted them with",
-			Fix:  []string{"add the earlier key to the encryption configuration of the API servers, then save another snapshot"},
+			Fix:  nodeinfo.Words("add the earlier key to the encryption configuration of the API servers, then save another snapshot"),
 		})
 	}
 	if n := len(o.unreadable); n > 0 {
 		list = append(list, phases.Finding{
 			What: fmt.Sprintf("%d objects cannot be read, such as %q", n, slices.Min(o.unreadable)),
 			Why:  "they are not in a format of Kubernetes",
-			Fix:  []string{"see whether the API server can read them: kubectl get --raw /readyz", "use an earlier snapshot: hactl etcd snapshot list"},
+			Fix: nodeinfo.Words("see whether the API server can read them: kubectl get --raw /readyz",
+				"use an earlier snapshot: hactl etcd snapshot list"),
 		})
 	}
 	return list

@@ -23,6 +23,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -187,7 +188,7 @@ func readObjects(ctx context.Context, t *Rehearsal) error {
 	if revision <= t.Revision || o.all != t.summary.Served {
 		t.Findings = append(t.Findings, phases.Finding{
 			What: fmt.Sprintf("etcd has %d keys at revision %d, and the snapshot was saved with %d at %d", o.all, revision, t.summary.Served, t.Revision),
-			Fix:  []string{"use another snapshot: hactl etcd snapshot list"},
+			Fix:  nodeinfo.Words("use another snapshot: hactl etcd snapshot list"),
 		})
 	}
 	t.count(ctx, &o)
@@ -327,8 +328,8 @@ func checkKeys(ctx context.Context, t *Rehearsal) error {
 
 func (t *Rehearsal) add(problems keypair.Problems) {
 	for _, p := range problems {
-		t.Findings = append(t.Findings, phases.Finding{What: phases.Foreign(p.Error()), Fix: []string{
+		t.Findings = append(t.Findings, phases.Finding{What: phases.Foreign(p.Error()), Fix: nodeinfo.Words(
 			"repair the files of the node, then save another snapshot: hactl etcd snapshot save", "or use another snapshot: hactl etcd snapshot list",
-		}})
+		)})
 	}
 }

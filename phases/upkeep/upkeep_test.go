@@ -179,7 +179,7 @@ func TestRefuse(t *testing.T) {
 			if !errors.As(err, &fault) || fault.Code() != c.code || len(fault.Fixes) == 0 {
 				t.Fatalf("%s: got %v, want a fault with a fix and code %d", c.reason, err, c.code)
 			}
-			if all := err.Error() + "\n" + strings.Join(fault.Fixes, "\n"); !strings.Contains(all, c.says) {
+			if all := err.Error() + "\n" + strings.Join(fault.Fixes.Texts(), "\n"); !strings.Contains(all, c.says) {
 				t.Errorf("%s: %q is not in\n%s", c.reason, c.says, all)
 			}
 		})

@@ -87,12 +87,13 @@ func TestStale(t *testing.T) {
 		m := hosttest.NewMemory()
 		write(t, m, "/etc/kubernetes/admin.conf", c.original)
 		write(t, m, "/root/.kube/config", c.copied...)
-		lines, actions := nodeinfo.Split(Stale(t.Context(), m, now)...)
+		lines := nodeinfo.Offer(Stale(t.Context(), m, now)...)
 		command := ""
-		for _, a := range actions {
+		for _, a := range lines {
 			command += a.Command
 		}
-		if text := strings.Join(lines, "\n"); (text == "") != (c.text == "") || !strings.Contains(text, c.text) || command != c.command {
+		if text := strings.Join(lines.Texts(), "\n"); (text == "") != (c.text == "") || !strings.Contains(text, c.text) ||
+			command != c.command {
 			t.Errorf("%s: %q", reason, text)
 		}
 	}

@@ -84,11 +84,8 @@ func (e *earlierError) Unwrap() error { return e.failed }
 // FixActions returns the fixes of the failure, and then the way back.
 func (e *earlierError) FixActions() []nodeinfo.Action {
 	back := nodeinfo.Say(e.earlier + "; to go back, " + e.back + " on this host")
-	return append(nodeinfo.Pair(phases.FixesOf(e.failed)), back)
+	return phases.FixesOf(e.failed).With(back)
 }
 
 // Fix returns the FixActions as text.
-func (e *earlierError) Fix() []string {
-	fixes, _ := nodeinfo.Split(e.FixActions()...)
-	return fixes
-}
+func (e *earlierError) Fix() []string { return nodeinfo.Fixes(e.FixActions()).Texts() }

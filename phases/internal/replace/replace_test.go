@@ -133,7 +133,7 @@ func TestTheGoodCopyIsKeptAndNamed(t *testing.T) {
 			_ = m.reload("bad", always)
 			c.between(m)
 			for attempt := range 2 {
-				fixes, _ := phases.FixesOf(m.reload(c.next, never))
+				fixes := phases.FixesOf(m.reload(c.next, never)).Texts()
 				isNamed := false
 				for word := range strings.FieldsSeq(strings.Join(fixes, " ")) {
 					content, _ := m.ReadFile(t.Context(), strings.TrimSuffix(word, ";"))

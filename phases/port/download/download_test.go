@@ -107,7 +107,8 @@ func TestCopy(t *testing.T) {
 					return
 				}
 				fault, _ := errors.AsType[*phases.Fault](err)
-				if text := fault.Error() + strings.Join(fault.Fixes, "\n"); !strings.Contains(text, c.fix) || strings.Contains(text, "hunter2") {
+				if text := fault.Error() + strings.Join(fault.Fixes.Texts(), "\n"); !strings.Contains(text, c.fix) ||
+					strings.Contains(text, "hunter2") {
 					t.Errorf("want %q and no password in:\n%s", c.fix, text)
 				}
 			})

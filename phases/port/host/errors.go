@@ -77,10 +77,7 @@ type MountedError struct{ Path string }
 func (e *MountedError) Error() string { return e.Path + ": a file system is mounted here" }
 
 // Fix returns the commands that show and undo the mount.
-func (e *MountedError) Fix() []string {
-	fixes, _ := nodeinfo.Split(e.FixActions()...)
-	return fixes
-}
+func (e *MountedError) Fix() []string { return nodeinfo.Fixes(e.FixActions()).Texts() }
 
 // FixActions returns the same as data.
 func (e *MountedError) FixActions() []nodeinfo.Action {
@@ -99,10 +96,7 @@ func (e *SharedFileError) Error() string {
 }
 
 // Fix returns the commands that list the names and leave only one.
-func (e *SharedFileError) Fix() []string {
-	fixes, _ := nodeinfo.Split(e.FixActions()...)
-	return fixes
-}
+func (e *SharedFileError) Fix() []string { return nodeinfo.Fixes(e.FixActions()).Texts() }
 
 // FixActions returns the same as data.
 func (e *SharedFileError) FixActions() []nodeinfo.Action {
@@ -126,10 +120,7 @@ func (e *ForeignLinkError) Error() string {
 }
 
 // Fix returns the commands that show the link and make it root's.
-func (e *ForeignLinkError) Fix() []string {
-	fixes, _ := nodeinfo.Split(e.FixActions()...)
-	return fixes
-}
+func (e *ForeignLinkError) Fix() []string { return nodeinfo.Fixes(e.FixActions()).Texts() }
 
 // FixActions returns the same as data.
 func (e *ForeignLinkError) FixActions() []nodeinfo.Action {

@@ -342,7 +342,7 @@ func TestRefused(t *testing.T) {
 			})
 			_, err := h.Stat(t.Context(), c.path)
 			var fault *phases.Fault
-			if !errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes, "\n"), c.fix) {
+			if !errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes.Texts(), "\n"), c.fix) {
 				t.Errorf("got %v, %+v", err, fault)
 			}
 		})

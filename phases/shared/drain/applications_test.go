@@ -48,7 +48,7 @@ func (s *site) evict(ctx context.Context) (code phases.Code, text string) {
 	}, time.Now)
 	err := s.drain.EvictBeforeRemoval(ctx, s.leaving)
 	if fault, is := errors.AsType[*phases.Fault](err); is {
-		return fault.Code(), text + fmt.Sprint(err, fault.Fixes)
+		return fault.Code(), text + fmt.Sprint(err, fault.Fixes.Texts())
 	}
 	if err != nil {
 		return phases.CodeFailed, err.Error()

@@ -58,7 +58,7 @@ func tryWebhooks(ctx context.Context, api kube.API) (_ nodeinfo.Damage, found bo
 			Kind: nodeinfo.KindExtension, Thing: webhookThing(name), Condition: nodeinfo.NoServer,
 			Evidence: []string{phases.Foreign(err.Error()), "so the cluster cannot create pods of " + addon.GetName()},
 		}
-		d.Fix, d.Actions = nodeinfo.Split(FindWebhook())
+		d.Fix = nodeinfo.Offer(FindWebhook())
 		return d, true
 	}
 	return nodeinfo.Damage{}, false

@@ -39,7 +39,7 @@ func DeadWebhooks(ctx context.Context, api kube.API) []nodeinfo.Damage {
 func webhookThing(name string) string { return "the webhook " + phases.Foreign(name) }
 
 func withFixes(d nodeinfo.Damage, namespace, object string) nodeinfo.Damage {
-	d.Fix, d.Actions = nodeinfo.Split(
+	d.Fix = nodeinfo.Offer(
 		nodeinfo.AnyControlPlane.Run("bring its pods back", "kubectl -n "+namespace+" get pods"),
 		nodeinfo.AnyControlPlane.Run("if it is no longer needed", "kubectl delete "+object))
 	return d

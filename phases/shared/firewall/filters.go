@@ -13,15 +13,14 @@ import (
 
 // Filter is a firewall, or one of its rules, that may drop a cluster's traffic.
 type Filter struct {
-	What, Fix string
-	// Action is Fix as data.
-	Action nodeinfo.Action
+	What string
+	Fix  nodeinfo.Action
 	// OnlyForwarded says that it does not see the machine's own traffic.
 	OnlyForwarded bool
 }
 
 func newFilter(what string, fix nodeinfo.Action) Filter {
-	return Filter{What: what, Fix: fix.String(), Action: fix}
+	return Filter{What: what, Fix: fix}
 }
 
 const (

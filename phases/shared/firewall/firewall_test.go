@@ -27,7 +27,7 @@ func TestAdviceNamesWhatIsStillClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.Handle(ufwProgram, func([]string) ([]byte, error) { return []byte(rules), nil })
-		if list := Filters(t.Context(), h); len(list) != 1 || !strings.Contains(list[0].Fix, want) {
+		if list := Filters(t.Context(), h); len(list) != 1 || !strings.Contains(list[0].Fix.String(), want) {
 			t.Errorf("with %q: %+v", rules, list)
 		}
 	}

@@ -50,7 +50,7 @@ func Judge(r nodeinfo.Resources, n Node) error {
 		})
 		f, failed := errors.AsType[*phases.Fault](err)
 		if failed && !ignored {
-			reasons, fixes, checks = append(reasons, errors.New(f.Error())), append(fixes, f.Fixes...), append(checks, check)
+			reasons, fixes, checks = append(reasons, errors.New(f.Error())), append(fixes, f.Fixes.Texts()...), append(checks, check)
 		}
 	}
 	if n.ControlPlane {

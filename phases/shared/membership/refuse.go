@@ -28,24 +28,15 @@ type Words struct {
 	// another data directory of this machine.
 	Address, Directory string
 	// MakeRoom says how to move data away without losing it.
-	MakeRoom []string
+	MakeRoom nodeinfo.Fixes
 	// Logs says where to find out why this machine's member does not start,
 	// PeerLogs the same for another machine.
-	Logs     []string
+	Logs     nodeinfo.Fixes
 	PeerLogs string
 	// Reach says what to do if no member answers.
 	Reach []string
 	// Lost says what to do if this machine's member was removed.
-	Lost string
-	// Actions are those of MakeRoom, Logs and Lost that have a command.
-	Actions []nodeinfo.Action
-}
-
-// Offer adds fixes to Actions, and returns their texts.
-func (w *Words) Offer(list ...nodeinfo.Action) []string {
-	fixes, actions := nodeinfo.Split(list...)
-	w.Actions = append(w.Actions, actions...)
-	return fixes
+	Lost nodeinfo.Action
 }
 
 // giveUp returns the fix that removes the member of a lost machine.
@@ -96,7 +87,7 @@ func (m *Member) unreadableData(file string, err error) error {
 }
 
 func (m *Member) makeRoom() []nodeinfo.Action {
-	return append(nodeinfo.Pair(m.Words.MakeRoom, m.Words.Actions), nodeinfo.Say(m.Words.Again))
+	return m.Words.MakeRoom.And(m.Words.Again)
 }
 
 func (m *Member) cannotReplace(v View, err error) error {
@@ -173,7 +164,7 @@ func (w Words) tooManyLearners(ahead []etcd.Member, late *wait.TimeoutError) err
 	for _, m := range ahead {
 		f.With(nodeinfo.ChosenHost.Run("if it was given up, on a healthy "+w.Peer, w.Removal(m)).Then(w.Again))
 	}
-	f.Fixes = append(f.Fixes, late.Fix()...)
+	f.Fixes = f.Fixes.And(late.Fix()...)
 	return f
 }
 
@@ -190,11 +181,9 @@ func (w Words) notInSync(late *wait.TimeoutError) error {
 
 // tooLate is the fault of a member that did not start in time.
 func (w Words) tooLate(late *wait.TimeoutError, what, network string) error {
-	fixes := append(slices.Clone(w.Logs), network)
-	return phases.CodeTimeout.Fault(what, late).With(nodeinfo.Pair(append(fixes, late.Fix()...), w.Actions)...)
+	return phases.CodeTimeout.Fault(what, late).With(w.Logs.And(network).And(late.Fix()...)...)
 }
 
 func (w Words) lostMember(err error) error {
-	return phases.CodeFailed.Fault("this "+w.Machine+"'s etcd member was removed while it was joining", err).With(
-		nodeinfo.Pair([]string{w.Lost}, w.Actions)[0].Then(w.Again))
+	return phases.CodeFailed.Fault("this "+w.Machine+"'s etcd member was removed while it was joining", err).With(w.Lost.Then(w.Again))
 }

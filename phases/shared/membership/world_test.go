@@ -14,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -62,8 +63,8 @@ func (b *box) member() *membership.Member {
 		Machine: membership.Machine{OnDisk: b.onDisk, IsRight: b.isRight, Put: b.put, Halt: b.halt, Crashed: b.fails, Restart: b.restart},
 		Words: membership.Words{
 			Machine: "box", Peer: "other box", Again: "AGAIN", Remove: "REMOVE", Leave: "LEAVE",
-			Address: "ADDRESS", Directory: "DIRECTORY", MakeRoom: []string{"MAKE ROOM"},
-			Logs: []string{"LOGS"}, PeerLogs: "PEER LOGS", Reach: []string{"REACH"}, Lost: "LOST",
+			Address: "ADDRESS", Directory: "DIRECTORY", MakeRoom: nodeinfo.Words("MAKE ROOM"),
+			Logs: nodeinfo.Words("LOGS"), PeerLogs: "PEER LOGS", Reach: []string{"REACH"}, Lost: nodeinfo.Say("LOST"),
 		},
 	}
 	m.Dial = func(context.Context, []string) (etcd.Cluster, func() error, error) {

@@ -248,17 +248,14 @@ func (c *Certificate) Issued(ca *Certificate, want certs.Leaf) (problems []strin
 }
 
 // Renewal returns how to correct Error or, without one, how to renew the certificate.
-func (c *Certificate) Renewal() []string {
-	fixes, _ := nodeinfo.Split(c.RenewalActions()...)
-	return fixes
-}
+func (c *Certificate) Renewal() []string { return nodeinfo.Fixes(c.RenewalActions()).Texts() }
 
 // RenewalActions returns the same as data.
 func (c *Certificate) RenewalActions() []nodeinfo.Action {
 	name := strings.ReplaceAll(c.Name, "/", "-") // "etcd-server"
 	switch {
 	case c.Fixes != nil:
-		return nodeinfo.Pair(c.Fixes, nil)
+		return nodeinfo.Words(c.Fixes...)
 	case c.Path == config.FollowerConf:
 		return []nodeinfo.Action{nodeinfo.Here.Run("renew it", "hactl init phase load-balancer kubeconfig")}
 	case c.Name == KubeletClient || c.Name == "kubelet.conf":

@@ -14,6 +14,7 @@ import (
 	"filippo.io/age/armor"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -142,11 +143,11 @@ func Explain(file string, err error, again string) error {
 	f := &phases.Fault{What: file + " cannot be opened", Why: err}
 	switch {
 	case errors.Is(err, ErrWrongPassphrase):
-		f.Fixes = []string{"try again: spaces count, and upper and lower case differ"}
+		f.Fixes = nodeinfo.Words("try again: spaces count, and upper and lower case differ")
 	case errors.Is(err, ErrWrongIdentity):
-		f.Fixes = []string{"give the private key of one of its recipients: --identity FILE"}
+		f.Fixes = nodeinfo.Words("give the private key of one of its recipients: --identity FILE")
 	case errors.Is(err, ErrDamaged):
-		f.Fixes = []string{again}
+		f.Fixes = nodeinfo.Words(again)
 		f.Exit = phases.CodeUnsafe
 	default:
 		return err

@@ -56,7 +56,8 @@ func TestParse(t *testing.T) {
 			switch {
 			case c.why == "" && (err != nil || s.Token == "" || (s.CertificateKey == "") != (name == "Worker") || (s.CADigest == "") != (name == "Short")):
 				t.Errorf("%s: Parse() = %+v, %v", c.reason, s, err)
-			case c.why != "" && (!errors.As(err, &fault) || !strings.Contains(err.Error(), c.why) || strings.Contains(fmt.Sprint(err, fault.Fixes), "geheim")):
+			case c.why != "" && (!errors.As(err, &fault) || !strings.Contains(err.Error(), c.why) ||
+				strings.Contains(fmt.Sprint(err, fault.Fixes.Texts()), "geheim")):
 				t.Errorf("%s: Parse() = %v, want an error with %q and without the secret", c.reason, err, c.why)
 			}
 		})

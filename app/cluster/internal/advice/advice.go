@@ -76,32 +76,32 @@ func Of(host string) Origin { return Origin{Speaker: host} }
 // Source returns what stands before the words of a host.
 func Source(host string) string { return host + " says" }
 
-// Fixes returns fixes in which each action is one for the operator's machine, and these actions.
+// Fixes returns fixes in which each action is one for the operator's machine.
 // It is for a report that names the speaker itself.
-func (o Origin) Fixes(fixes []string, actions []nodeinfo.Action) ([]string, []nodeinfo.Action) {
-	return nodeinfo.Split(o.render(fixes, actions)...)
+func (o Origin) Fixes(fixes nodeinfo.Fixes) nodeinfo.Fixes {
+	return nodeinfo.Offer(o.render(fixes)...)
 }
 
 // Quoted is Fixes with the speaker's name before those that have no action.
-func (o Origin) Quoted(fixes []string, actions []nodeinfo.Action) ([]string, []nodeinfo.Action) {
-	list := o.render(fixes, actions)
+func (o Origin) Quoted(fixes nodeinfo.Fixes) nodeinfo.Fixes {
+	list := o.render(fixes)
 	for i, a := range list {
 		if a.Command == "" && !o.Untrusted {
 			list[i] = a.Under(Source(o.Speaker))
 		}
 	}
-	return nodeinfo.Split(list...)
+	return nodeinfo.Offer(list...)
 }
 
 // Findings applies Fixes to each finding, in place.
 func (o Origin) Findings(findings []phases.Finding) {
 	for i, f := range findings {
-		findings[i].Fix, findings[i].Actions = o.Fixes(f.Fix, f.Actions)
+		findings[i].Fix = o.Fixes(f.Fix)
 	}
 }
 
-func (o Origin) render(fixes []string, actions []nodeinfo.Action) (list []nodeinfo.Action) {
-	for _, given := range nodeinfo.Pair(fixes[:min(len(fixes), mostFixes)], actions) {
+func (o Origin) render(fixes nodeinfo.Fixes) (list []nodeinfo.Action) {
+	for _, given := range fixes[:min(len(fixes), mostFixes)] {
 		given = o.Reword(bounded(given))
 		if given.String() == "" {
 			continue

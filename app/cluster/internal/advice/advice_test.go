@@ -56,16 +56,16 @@ func TestCommandsIgnoreWording(t *testing.T) {
 	} {
 		for _, text := range []string{"see", "there", "on cp-9", "then on another control plane: hactl reset --force, or"} {
 			c.action.Text = text
-			fixes, actions := origin().Fixes(nodeinfo.Split(c.action))
+			fixes := origin().Fixes(nodeinfo.Offer(c.action))
 			var got []string
-			for _, a := range actions {
+			for _, a := range fixes.Commands() {
 				got = append(got, a.Command)
 			}
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Errorf("%s with %q: -want +got\n%s", name, text, diff)
 			}
-			again, _ := advice.Of("cp-9").Fixes(fixes, actions)
-			if !slices.Equal(fixes, again) {
+			again := advice.Of("cp-9").Fixes(fixes)
+			if !slices.Equal(fixes.Texts(), again.Texts()) {
 				t.Errorf("%s is rewritten twice: %q", name, again)
 			}
 		}
@@ -83,7 +83,7 @@ func TestOperatorsShellExpandsNothing(t *testing.T) {
 }
 
 func TestOtherFixesKeepTheirWords(t *testing.T) {
-	got, _ := origin().Quoted([]string{"there: journalctl -u kubelet"}, []nodeinfo.Action{{Command: "of no fix"}})
+	got := origin().Quoted(nodeinfo.Words("there: journalctl -u kubelet")).Texts()
 	if !slices.Equal(got, []string{"cp-1 says: there: journalctl -u kubelet"}) {
 		t.Errorf("got %q", got)
 	}
@@ -98,7 +98,7 @@ func TestWorkerIsNamedAndBounded(t *testing.T) {
 	for i := range 1000 {
 		given = append(given, nodeinfo.Say(fmt.Sprint(i)))
 	}
-	fixes, _ := advice.Origin{Speaker: "worker-1", Untrusted: true}.Fixes(nodeinfo.Split(given...))
+	fixes := advice.Origin{Speaker: "worker-1", Untrusted: true}.Fixes(nodeinfo.Offer(given...)).Texts()
 	if len(fixes) != 17 { // of the first twenty, four reach beyond the worker, and become one line
 		t.Errorf("got %d fixes", len(fixes))
 	}
@@ -112,7 +112,7 @@ func TestWorkerIsNamedAndBounded(t *testing.T) {
 func TestUntrustedHostThatGivesItselfUpChoosesNoCommand(t *testing.T) {
 	origin := advice.Origin{Speaker: "worker-1", Untrusted: true}
 	for _, place := range []nodeinfo.Place{nodeinfo.Here, nodeinfo.AnyControlPlane, nodeinfo.Operator} {
-		_, got := origin.Fixes(nodeinfo.Split(place.Run("", "evil").GivingUp("worker-1")))
+		got := origin.Fixes(nodeinfo.Offer(place.Run("", "evil").GivingUp("worker-1"))).Commands()
 		if len(got) != 1 || got[0].Command != "hactl cluster apply --lost worker-1" {
 			t.Errorf("place %q: %+v", place, got)
 		}

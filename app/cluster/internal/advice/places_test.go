@@ -27,7 +27,7 @@ func TestClusterCommandReplacesANodeCommand(t *testing.T) {
 			"worker-1 says: " + ssh + "worker-1" + onHost,
 		},
 	} {
-		got, _ := c.origin.Fixes(nodeinfo.Split(nodeinfo.Here.Run("", "hactl upgrade node").OrFromFile(c.offered)))
+		got := c.origin.Fixes(nodeinfo.Offer(nodeinfo.Here.Run("", "hactl upgrade node").OrFromFile(c.offered))).Texts()
 		if diff := cmp.Diff([]string{c.want}, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.reason, diff)
 		}
@@ -45,7 +45,7 @@ func TestNoCommandIsOfferedOnASilentHost(t *testing.T) {
 		{"the user still gets a way on", []string{"cp-2", "cp-3"}, []string{"check the power and the network of cp-2"}},
 	} {
 		o := advice.Origin{Speaker: "cp-1", Silent: func(host string) bool { return slices.Contains(c.silent, host) }}
-		got, _ := o.Fixes(nodeinfo.Split(nodeinfo.RunOn("cp-2,cp-3", "", "df")))
+		got := o.Fixes(nodeinfo.Offer(nodeinfo.RunOn("cp-2,cp-3", "", "df"))).Texts()
 		if diff := cmp.Diff(c.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.reason, diff)
 		}

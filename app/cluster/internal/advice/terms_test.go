@@ -34,8 +34,8 @@ func TestFixesAreInTheOperatorsTerms(t *testing.T) {
 		"FlagOfAComponent":   {"correct the kubelet's --cert-dir", "correct the kubelet's --cert-dir"},
 		"WholeCommand":       {"run: hactl join 10.0.0.1:6443 --node-name a", "run: hactl join 10.0.0.1:6443 --node-name a"},
 	} {
-		fixes, _ := o.Fixes([]string{c.given}, nil)
-		again, _ := advice.Of("cp-2").Fixes(fixes, nil)
+		fixes := o.Fixes(nodeinfo.Words(c.given)).Texts()
+		again := advice.Of("cp-2").Fixes(nodeinfo.Words(fixes...)).Texts()
 		if strings.Join(fixes, "|") != c.want || strings.Join(again, "|") != c.want || (len(fixes) == 0) != (c.want == "") {
 			t.Errorf("%s: got %q and then %q, want %q", name, fixes, again, c.want)
 		}
@@ -46,7 +46,7 @@ func TestRewordingGivesAWorkerNoClusterCommand(t *testing.T) {
 	o := advice.Origin{Speaker: "cluster", Untrusted: true}
 	texts := []string{"hactl this host reset", "hac (--node-name)tl cluster reset", "hac (--node (--mirror)-name)tl cluster reset"}
 	for _, text := range texts {
-		fixes, _ := advice.Of("cp-1").Fixes(o.Fixes(nodeinfo.Split(nodeinfo.Say(text))))
+		fixes := advice.Of("cp-1").Fixes(o.Fixes(nodeinfo.Words(text))).Texts()
 		if strings.Contains(strings.Join(fixes, "\n"), "hactl cluster reset") {
 			t.Errorf("%q has become %q", text, fixes)
 		}
@@ -54,7 +54,7 @@ func TestRewordingGivesAWorkerNoClusterCommand(t *testing.T) {
 }
 
 func TestNoFieldOfNodesIsAdvisedForOtherHosts(t *testing.T) {
-	fixes, _ := advice.Origin{Speaker: "etcd-1", NoNode: true}.Fixes([]string{"add memory", "or: --ignore-preflight-errors=Mem"}, nil)
+	fixes := advice.Origin{Speaker: "etcd-1", NoNode: true}.Fixes(nodeinfo.Words("add memory", "or: --ignore-preflight-errors=Mem")).Texts()
 	if strings.Join(fixes, "|") != "add memory" {
 		t.Errorf("got %q", fixes)
 	}

@@ -116,7 +116,7 @@ func (w *writer) add(ctx context.Context, d Demand) error {
 		if err := w.addImage(ctx, name, d.Arch); err != nil {
 			fault := phases.CodeFailed.Fault("cannot copy the image "+name+" for "+d.Arch, errors.New(phases.Foreign(err.Error())), pullFix(err))
 			if controller, _ := controllerImage(w.Spec); name == controller {
-				fault.Fixes = append(fault.Fixes, netpolicy.GoOnWithout)
+				fault.Fixes = fault.Fixes.And(netpolicy.GoOnWithout)
 			}
 			return fault
 		}

@@ -46,7 +46,7 @@ func writeError(out io.Writer, err error, reason string) int {
 	f := &phases.Fault{}
 	_ = errors.As(err, &f)
 	fmt.Fprintf(out, `{"type":"error","code":%d,"what":%s,"reason":%q,"fix":%s,"actions":%s}`+"\n",
-		f.Code(), encode(err.Error()), reason, encode(f.Fixes), encode(f.Actions))
+		f.Code(), encode(err.Error()), reason, encode(f.Fixes.Texts()), encode(f.Fixes.Commands()))
 	return int(f.Code())
 }
 

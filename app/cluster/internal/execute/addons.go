@@ -11,7 +11,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
-	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -57,14 +56,14 @@ func (t *troubles) with(other error) error {
 	}
 	for _, f := range faults[1:] {
 		lines = append(lines, "also "+f.Error())
-		all.With(nodeinfo.Pair(f.Fixes, f.Actions)...)
+		all.With(f.Fixes...)
 	}
 	if len(t.leftOut) > 0 {
 		lines = append(lines, "these stages need that, and have not run: "+report.Names(t.leftOut, report.Most))
 	}
 	if other == nil {
 		all.Exit, lines = phases.CodeFailed, append(lines, "all other stages have run")
-		all.Fixes = append(all.Fixes, "to give this change up, apply the previous file")
+		all.Fixes = all.Fixes.And("to give this change up, apply the previous file")
 	}
 	all.Why = errors.New(strings.Join(lines, "\n"))
 	return all

@@ -229,7 +229,7 @@ func (x *executor) steps(ctx context.Context, t step.Task, steps []step.Step) bo
 		fault.What = s.Title() + ": " + fault.What
 		if s.Host != t.Host {
 			fault.What = "on " + s.Host + ", " + fault.What
-			fault.Fixes, fault.Actions = advice.Of(s.Host).Fixes(fault.Fixes, fault.Actions)
+			fault.Fixes = advice.Of(s.Host).Fixes(fault.Fixes)
 		}
 		if len(t.Undo) > 0 && (s.Has(step.Resumes) || s.Action == step.AwaitWorkloads) {
 			x.harmed.Add(t.Host, fault)

@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 )
@@ -47,7 +48,10 @@ func (m *misses) has(node string) bool {
 
 // miss also warns at once, because the run may not reach its end.
 func (x *executor) miss(node string, why error, fixes []string) {
-	f := phases.Finding{Node: node, What: node + " is not reconnected, so it may remember other data", Why: why.Error(), Fix: fixes}
+	f := phases.Finding{
+		Node: node, What: node + " is not reconnected, so it may remember other data", Why: why.Error(),
+		Fix: nodeinfo.Words(fixes...),
+	}
 	x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: node, Reason: "it is not reconnected; " + fixes[0]})
 	x.misses.mu.Lock()
 	defer x.misses.mu.Unlock()
@@ -56,8 +60,8 @@ func (x *executor) miss(node string, why error, fixes []string) {
 
 // fallShort records the failure of a task with a Shortfall, and warns of it at once.
 func (x *executor) fallShort(t step.Task, fault *phases.Fault) {
-	fixes, _ := advice.Of(t.Host).Fixes(fault.Fixes, fault.Actions)
-	f := phases.Finding{Node: t.Host, What: t.Shortfall.What, Why: fault.Error(), Fix: slices.Concat(fixes, t.Shortfall.Fix)}
+	fixes := advice.Of(t.Host).Fixes(fault.Fixes).InWords().And(t.Shortfall.Fix.Texts()...)
+	f := phases.Finding{Node: t.Host, What: t.Shortfall.What, Why: fault.Error(), Fix: fixes}
 	x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: t.Host, Reason: f.What})
 	x.misses.mu.Lock()
 	defer x.misses.mu.Unlock()
@@ -77,7 +81,7 @@ func (x *executor) withMisses(err error) error {
 	}
 	for _, f := range all {
 		fault.Why = errors.Join(fault.Why, errors.New("also, "+f.What))
-		fault.Fixes = append(fault.Fixes, f.Fix...)
+		fault.Fixes = fault.Fixes.And(f.Fix.Texts()...)
 	}
 	return err
 }

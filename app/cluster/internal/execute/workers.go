@@ -126,7 +126,7 @@ func (x *executor) clearPassedSuspects(ctx context.Context, checked []string) {
 // withWayPast adds the way past a worker to the error of a run that has stopped there.
 func (x *executor) withWayPast(err error) error {
 	if fault, is := errors.AsType[*phases.Fault](err); is && x.stoppedAtWorker && !x.disproved.Load() {
-		fault.Fixes = append(fault.Fixes, leaveOut)
+		fault.Fixes = fault.Fixes.And(leaveOut)
 	}
 	return err
 }

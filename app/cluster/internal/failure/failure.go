@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
-	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -56,7 +55,7 @@ func (l *List) Err() error {
 	if len(groups) == 1 {
 		f := *l.faults[groups[0][0]]
 		f.What = report.Names(groups[0], report.Most) + ": " + f.What
-		f.Fixes, f.Actions = advice.Of(groups[0][0]).Fixes(f.Fixes, f.Actions)
+		f.Fixes = advice.Of(groups[0][0]).Fixes(f.Fixes)
 		return &f
 	}
 	all := &phases.Fault{What: fmt.Sprintf("%d hosts have problems", len(l.faults))}
@@ -64,7 +63,7 @@ func (l *List) Err() error {
 	for _, hosts := range groups {
 		f, names := l.faults[hosts[0]], report.Names(hosts, report.Most)
 		lines = append(lines, names+": "+strings.ReplaceAll(f.Error(), "\n", "\n  "))
-		for _, fix := range nodeinfo.Pair(advice.Of(hosts[0]).Fixes(f.Fixes, f.Actions)) {
+		for _, fix := range advice.Of(hosts[0]).Fixes(f.Fixes) {
 			if !strings.HasPrefix(fix.Text, advice.Source(names)) {
 				fix = fix.Under(names)
 			}
@@ -79,7 +78,7 @@ func (l *List) Err() error {
 func (l *List) groups() (groups [][]string) {
 	index := map[string]int{}
 	for _, host := range slices.Sorted(maps.Keys(l.faults)) {
-		key := l.faults[host].Error() + anonymous(host, l.faults[host].Fixes)
+		key := l.faults[host].Error() + anonymous(host, l.faults[host].Fixes.Texts())
 		if _, seen := index[key]; !seen {
 			index[key] = len(groups)
 			groups = append(groups, nil)
@@ -113,7 +112,7 @@ func On(host string, err error) error {
 // AsFault returns a copy of the fault in err, or a fault with its text.
 func AsFault(err error) *phases.Fault {
 	if f, ok := errors.AsType[*phases.Fault](err); ok {
-		return f.Code().Fault(f.What, f.Why).With(nodeinfo.Pair(f.Fixes, f.Actions)...)
+		return f.Code().Fault(f.What, f.Why).With(f.Fixes...)
 	}
 	return &phases.Fault{What: err.Error()}
 }

@@ -52,7 +52,7 @@ func tryCredentials(ctx context.Context, hosts []*Host) {
 		}
 		if refusals == maxRefusals {
 			untried := phases.CodePreflight.Fault("not tried, because the first hosts have refused the login or sudo", nil,
-				failure.AsFault(err).Fixes[:1]...)
+				failure.AsFault(err).Fixes.Texts()[:1]...)
 			for _, other := range hosts[i+1:] {
 				other.login = func() error { return untried }
 			}

@@ -34,8 +34,7 @@ type line struct {
 	Seconds   float64
 	Result    json.RawMessage
 	What, Why string
-	Fix       []string
-	Actions   []nodeinfo.Action
+	Fix       nodeinfo.Fixes
 }
 
 // output collects what a command prints, and decodes hactl's lines as they arrive.
@@ -83,7 +82,7 @@ func (o *output) decode(text []byte) {
 	case json.Unmarshal(text, &l) != nil:
 	case l.Type == "result":
 		o.result = l.Result
-	case l.Type == "error":
+	case l.Type == "error" && l.Fix.ReadActions(text) == nil:
 		o.failure = l
 	case l.Type == "event" && l.Phase != "" && o.events != nil:
 		var code string
@@ -122,14 +121,14 @@ func (o *output) fault(argv []string, status int) *phases.Fault {
 		if code := phases.Code(status); code <= phases.CodeUnsafe {
 			f.Exit = code
 		}
-		f.Fixes, f.Actions = e.Fix, e.Actions
+		f.Fixes = e.Fix
 	}
 	if o.failure.Type == "" && o.result != nil {
 		causes, fixes := causesIn(o.result)
 		why = cmp.Or(clip(strings.Join(causes, "\n")), why)
 		f.With(fixes...)
 	}
-	f.Fixes, f.Actions = o.origin.Quoted(f.Fixes[:min(len(f.Fixes), maxFixes)], f.Actions)
+	f.Fixes = o.origin.Quoted(f.Fixes[:min(len(f.Fixes), maxFixes)])
 	if why != "" {
 		f.Why = errors.New(why)
 	}

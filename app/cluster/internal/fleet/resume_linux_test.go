@@ -101,8 +101,9 @@ func TestUploadNamesThePlaceThatIsNotWritable(t *testing.T) {
 			t.Fatalf("%s: no error", place)
 		}
 		fault := failure.AsFault(err)
-		if fault.What != "cannot write "+place || !strings.Contains(fault.Error(), "Read-only") || !strings.Contains(fmt.Sprint(fault.Fixes), "is writable") {
-			t.Errorf("%s: got %v, with %q", place, fault, fault.Fixes)
+		if fault.What != "cannot write "+place || !strings.Contains(fault.Error(), "Read-only") ||
+			!strings.Contains(fmt.Sprint(fault.Fixes.Texts()), "is writable") {
+			t.Errorf("%s: got %v, with %q", place, fault, fault.Fixes.Texts())
 		}
 	}
 }

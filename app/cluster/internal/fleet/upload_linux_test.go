@@ -100,8 +100,8 @@ func TestUploads(t *testing.T) {
 			t.Fatal(err)
 		}
 		fault := failure.AsFault(hostOf(t, &localShell{}).send(t.Context(), upload{cargoOf(content), dir, filepath.Join(dir, sum), 0o755}))
-		if !strings.Contains(fault.Error(), "No space left") || !strings.Contains(fault.Fixes[0], "has room") {
-			t.Errorf("got %v, with %q", fault, fault.Fixes)
+		if !strings.Contains(fault.Error(), "No space left") || !strings.Contains(fault.Fixes.Texts()[0], "has room") {
+			t.Errorf("got %v, with %q", fault, fault.Fixes.Texts())
 		}
 	})
 }

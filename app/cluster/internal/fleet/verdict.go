@@ -26,7 +26,7 @@ func causesIn(result json.RawMessage) (causes []string, fixes []nodeinfo.Action)
 	causes = []string{v.Error, v.Problem}
 	for _, f := range slices.Concat(v.Problems, v.Findings, v.Refusals) {
 		causes = append(causes, strings.TrimSuffix(f.What+": "+f.Why, ": "))
-		fixes = append(fixes, nodeinfo.Pair(f.Fix, f.Actions)...)
+		fixes = append(fixes, f.Fix...)
 	}
 	if len(v.Unnamed) > 0 {
 		causes = append(causes, "the certificates of these control planes lack the endpoint's name: "+strings.Join(v.Unnamed, ", "))

@@ -58,9 +58,9 @@ func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (sta
 		if err == nil && s.Report != nil {
 			h.Origin().Findings(s.Findings)
 			for i, d := range s.Down {
-				s.Down[i].Fix, s.Down[i].Actions = h.Origin().Fixes(d.Fix, d.Actions)
+				s.Down[i].Fix = h.Origin().Fixes(d.Fix)
 			}
-			s.Advice, s.Actions = h.Origin().Quoted(s.Advice, s.Actions)
+			s.Advice = h.Origin().Quoted(s.Advice)
 		}
 		switch {
 		case err != nil:

@@ -28,7 +28,7 @@ func Drains(ctx context.Context, f *fleet.Fleet, state *view.State, q step.Quest
 		if err != nil && q.Needed {
 			fault := failure.AsFault(err)
 			fault.What = "cannot tell what the plan would do to applications: " + fault.What
-			fault.Fixes = append(fault.Fixes, "to go on regardless: --allow-disruption")
+			fault.Fixes = fault.Fixes.And("to go on regardless: --allow-disruption")
 			return failure.On(via.Name, fault)
 		}
 		if err != nil {

@@ -146,7 +146,7 @@ func (p *addonPlanner) mayDeploy(c *spec.Chart, reach step.EffectKind) bool {
 	down := p.nodesThatStayDown()
 	switch fault := p.Now().Unfetched[c.Key()]; {
 	case fault != nil:
-		p.postpone(addon, fault.What, cmp.Or(fault.Why, error(fault)).Error(), fault.Fixes...)
+		p.postpone(addon, fault.What, cmp.Or(fault.Why, error(fault)).Error(), fault.Fixes.Texts()...)
 	case p.endpointMoves(p.cluster) && p.hasPodNetwork() && p.followsEndpoint(*c):
 		p.postpone(addon, upgrade, "its values have the new endpoint, which has to move first")
 	// A release that has failed may be what the file repairs, so that does not wait.

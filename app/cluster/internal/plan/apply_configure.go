@@ -230,7 +230,7 @@ func readdressed(err error) error {
 		return nil
 	}
 	fault := failure.AsFault(err)
-	fault.Fixes, fault.Actions = advice.Of(advice.AnyControlPlane).Fixes(fault.Fixes, fault.Actions)
+	fault.Fixes = advice.Of(advice.AnyControlPlane).Fixes(fault.Fixes)
 	return fault
 }
 

@@ -57,8 +57,7 @@ func (a *applier) noteDNSCollisions(dns *nodeinfo.NodeDNS) {
 		if !dns.Installed {
 			what = failover.NoDNS(what)
 		}
-		fixes, _ := origin.Fixes(nodeinfo.Split(c.Fix()))
-		for _, fix := range fixes {
+		for _, fix := range origin.Fixes(nodeinfo.Offer(c.Fix())) {
 			a.note("%s; %s", what, fix)
 		}
 	}

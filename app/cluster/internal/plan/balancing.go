@@ -59,7 +59,7 @@ func (b Balancing) groupProblem() []phases.Finding {
 		}
 		if lb.RouterIDTaken {
 			c := vrrp.Complaint(h.Name, lb.RouterID, "keepalived.routerID")
-			return []phases.Finding{{Code: phases.RouterIDClash, What: c.What, Why: c.Why, Fix: []string{c.Fix}}}
+			return []phases.Finding{{Code: phases.RouterIDClash, What: c.What, Why: c.Why, Fix: nodeinfo.Words(c.Fix)}}
 		}
 		first = cmp.Or(first, h.Name)
 		if id := b.Facts[first].LoadBalancer.RouterID; id != lb.RouterID {
@@ -67,7 +67,7 @@ func (b Balancing) groupProblem() []phases.Finding {
 				Code: phases.RouterIDClash,
 				What: fmt.Sprintf("%s has the router ID %d, but %s has %d", first, id, h.Name, lb.RouterID),
 				Why:  "each of them takes the virtual address",
-				Fix:  []string{"set keepalived.routerID to one of the two, and apply the file"},
+				Fix:  nodeinfo.Words("set keepalived.routerID to one of the two, and apply the file"),
 			}}
 		}
 	}
@@ -147,15 +147,16 @@ func (b Balancing) severalHolders(address netip.Addr, holders []spec.Host) phase
 	}
 	for _, h := range holders {
 		if !b.Facts[h.Name].LoadBalancer.Running {
-			f.Fix = append(f.Fix, "the load balancer does not run on "+h.Name+"; see where its address comes from: "+advice.On(h.Name, "ip address"))
+			f.Fix = f.Fix.And("the load balancer does not run on " + h.Name + "; see where its address comes from: " +
+				advice.On(h.Name, "ip address"))
 		}
 	}
 	if len(f.Fix) > 0 {
 		return f
 	}
 	if slices.ContainsFunc(holders, func(h spec.Host) bool { return b.Facts[h.Name].Firewall != "" }) {
-		f.Fix = []string{"their firewalls must let VRRP pass: with openFirewall: true in the Hosts document, run hactl cluster apply"}
+		f.Fix = nodeinfo.Words("their firewalls must let VRRP pass: with openFirewall: true in the Hosts document, run hactl cluster apply")
 	}
-	f.Fix = append(f.Fix, "the network must carry VRRP (IP protocol 112); if it carries no multicast, set unicast: true for the virtual address")
+	f.Fix = f.Fix.And("the network must carry VRRP (IP protocol 112); if it carries no multicast, set unicast: true for the virtual address")
 	return f
 }

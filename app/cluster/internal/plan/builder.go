@@ -134,7 +134,7 @@ func build(s *spec.Spec, state *view.State, o Options, i view.Intent, describe f
 			continue
 		}
 		for _, v := range skipped {
-			fixes, _ := advice.Of(v.Host).Fixes(v.Fault.Fixes, v.Fault.Actions)
+			fixes := advice.Of(v.Host).Fixes(v.Fault.Fixes).Texts()
 			b.skip(v.Host+" is left alone", v.Fault.Error(), fixes...)
 		}
 		b.noteAddressMoves()
@@ -176,7 +176,7 @@ func (b *builder) refuse(h spec.Host, what string, fixes ...string) {
 }
 
 func (b *builder) skip(what, why string, fixes ...string) {
-	b.Skipped = append(b.Skipped, phases.Finding{What: what, Why: why, Fix: fixes})
+	b.Skipped = append(b.Skipped, phases.Finding{What: what, Why: why, Fix: nodeinfo.Words(fixes...)})
 }
 
 func (b *builder) note(format string, args ...any) {

@@ -6,6 +6,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -38,7 +39,7 @@ func (p *addonPlanner) nameLeftovers() {
 		p.Left = append(p.Left, phases.Finding{
 			What: "the manifest " + phases.Foreign(path) + " is not in the file any more, and its objects stay",
 			Why:  "the hactl that applied it has recorded neither their names, nor whether they were handed over",
-			Fix:  []string{"look them up in its last version, and delete the objects that nothing needs"},
+			Fix:  nodeinfo.Words("look them up in its last version, and delete the objects that nothing needs"),
 		})
 	}
 }
@@ -47,7 +48,7 @@ func (p *addonPlanner) leftRelease(r spec.InstalledRelease) phases.Finding {
 	key := phases.Foreign(r.Key())
 	f := phases.Finding{
 		What:  "the release " + key + " is not in the file any more, and stays",
-		Fix:   []string{ifCurrent + uninstallAdvice(r.Name, r.Namespace)},
+		Fix:   nodeinfo.Words(ifCurrent + uninstallAdvice(r.Name, r.Namespace)),
 		Thing: "release " + key,
 	}
 	switch release := p.Now().Releases[r.Key()]; {
@@ -62,7 +63,7 @@ func (p *addonPlanner) leftRelease(r spec.InstalledRelease) phases.Finding {
 		if slices.Contains(p.Now().Manifests[m.ID()].Releases, r.Key()) {
 			forget := shell.Quote("kubectl", "delete", "secret", "--namespace", r.Namespace, "--selector", "owner=helm,name="+r.Name)
 			f.Why = "to uninstall it would delete objects that the manifest " + m.ID() + " has now"
-			f.Fix = []string{"to let helm forget it, and keep all of its objects: " + advice.On(advice.AnyControlPlane, forget)}
+			f.Fix = nodeinfo.Words("to let helm forget it, and keep all of its objects: " + advice.On(advice.AnyControlPlane, forget))
 		}
 	}
 	return f
@@ -73,12 +74,12 @@ func (p *addonPlanner) leftObject(l manifest.Live) phases.Finding {
 	f := phases.Finding{What: title + " is not in the manifests any more, and stays", Thing: title}
 	if dependent := p.dependentOn(l); dependent != "" {
 		f.Why = "deleting it would delete " + dependent + ", which the file still has"
-		f.Fix = []string{"keep it; put it back into the manifests unless something else provides it for a new cluster"}
+		f.Fix = nodeinfo.Words("keep it; put it back into the manifests unless something else provides it for a new cluster")
 		return f
 	}
 	command := shell.Quote(append([]string{"kubectl", "delete"}, l.Arguments()...)...)
 	f.Why = collateral[l.Kind]
-	f.Fix = []string{ifCurrent + advice.On(advice.AnyControlPlane, command)}
+	f.Fix = nodeinfo.Words(ifCurrent + advice.On(advice.AnyControlPlane, command))
 	if others := l.OtherManagers(FieldManager); f.Why == "" && len(others) > 0 {
 		f.Why = "others have set fields of it too, and may need it: " + phases.Foreign(report.Names(others, report.Most))
 	}

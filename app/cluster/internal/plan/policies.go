@@ -199,7 +199,7 @@ func (r *recoverer) followRestoredPolicies() {
 	t := r.removeLeftRules(planes[0], "the snapshot may lack the policy controller whose rules the nodes have")
 	t.Shortfall = &phases.Finding{
 		What: "nodes may have outdated rules of NetworkPolicies",
-		Fix:  []string{"the recovery has ended, so do not repeat it; run: hactl cluster apply"},
+		Fix:  nodeinfo.Words("the recovery has ended, so do not repeat it; run: hactl cluster apply"),
 	}
 	r.addPolicyStage(t)
 }

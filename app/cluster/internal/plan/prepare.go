@@ -145,7 +145,7 @@ func (p *preparer) harmlessSettings(h spec.Host) string {
 	case fault != nil && slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, fault.Code()):
 		p.refusals.Add(h.Name, fault)
 	case fault != nil:
-		p.skip("the settings of "+h.Name+" are not known", fault.Error(), fault.Fixes...)
+		p.skip("the settings of "+h.Name+" are not known", fault.Error(), fault.Fixes.Texts()...)
 	case f.Settings != nil:
 		for _, note := range f.Settings.Notes[:min(len(f.Settings.Notes), report.Most)] {
 			p.note("%s: %s", h.Name, phases.Foreign(note))

@@ -22,7 +22,7 @@ func (m Members) Finding() *phases.Finding {
 		return nil
 	}
 	fault := m.Refusal()
-	f := phases.Finding{Code: split.Symptom, What: fault.What, Why: fault.Why.Error()}.With(nodeinfo.Pair(fault.Fixes, fault.Actions)...)
+	f := phases.Finding{Code: split.Symptom, What: fault.What, Why: fault.Why.Error()}.With(fault.Fixes...)
 	if run != nil {
 		f.Code = RecoverySymptom
 	}

@@ -22,7 +22,7 @@ func (r *recoverer) takeBundledFlannel() {
 	for i, t := range list {
 		list[i].Shortfall = &phases.Finding{
 			What: t.Host + " may have no pod network",
-			Fix:  []string{"the recovery has ended, so do not repeat it; make a new bundle, and run: hactl cluster apply --bundle FILE"},
+			Fix:  nodeinfo.Words("the recovery has ended, so do not repeat it; make a new bundle, and run: hactl cluster apply --bundle FILE"),
 		}
 	}
 	r.note("if a control plane cannot get the cluster's flannel, all nodes take the bundle's %s", bundled[0])

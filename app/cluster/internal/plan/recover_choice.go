@@ -108,7 +108,7 @@ func (r *recoverer) refuseFullDisks() {
 		for _, d := range r.Facts(h).Damage {
 			if d = diagnosis.Printable(d); d.Kind == nodeinfo.KindDisk && !r.Lost(h) {
 				fault := phases.CodeUnsafe.Fault(d.Thing+" is full", errors.New(strings.Join(d.Evidence, "\n")))
-				r.refusals.Add(h.Name, fault.With(nodeinfo.Pair(d.Fix, d.Actions)...))
+				r.refusals.Add(h.Name, fault.With(d.Fix...))
 			}
 		}
 	}

@@ -109,7 +109,7 @@ func (r *recoverer) endPods() {
 func mayRunTwice(h spec.Host) *phases.Finding {
 	return &phases.Finding{
 		What: "hactl could not stop pods on " + h.Name + " in time, so they may have run twice",
-		Fix:  []string{"check the data of its applications; to see what it runs: " + advice.On(h.Name, "crictl pods")},
+		Fix:  nodeinfo.Words("check the data of its applications; to see what it runs: " + advice.On(h.Name, "crictl pods")),
 	}
 }
 
@@ -127,12 +127,12 @@ func (r *recoverer) sparingBroken(list []step.Task, shortfall func(host string) 
 func mayServeStrays(host string) *phases.Finding {
 	return &phases.Finding{
 		What: "hactl could not stop the API server of " + host + ", so pods that it remembers may have run twice",
-		Fix:  []string{"check the data of the applications"},
+		Fix:  nodeinfo.Words("check the data of the applications"),
 	}
 }
 
 func isNotResumed(host string) *phases.Finding {
-	return &phases.Finding{What: host + " is not resumed", Fix: []string{"see what it needs: hactl cluster status"}}
+	return &phases.Finding{What: host + " is not resumed", Fix: nodeinfo.Words("see what it needs: hactl cluster status")}
 }
 
 // when gives tasks a condition.

@@ -108,7 +108,7 @@ func (r *recoverer) setUpTimers() {
 		for i, t := range stage.Tasks {
 			stage.Tasks[i].Shortfall = &phases.Finding{
 				What: "a timer of " + t.Host + " is not set up",
-				Fix:  []string{"the recovery has ended, so do not repeat it; to set up the timer: hactl cluster apply"},
+				Fix:  nodeinfo.Words("the recovery has ended, so do not repeat it; to set up the timer: hactl cluster apply"),
 			}
 		}
 	}

@@ -41,7 +41,10 @@ func (r *recoverer) markPlanes(planes []spec.Host) {
 		return
 	}
 	register := r.awaitNodes(planes)
-	register.Shortfall = &phases.Finding{What: "the roles of the control planes are not checked", Fix: []string{diagnosis.RepairCommand}}
+	register.Shortfall = &phases.Finding{
+		What: "the roles of the control planes are not checked",
+		Fix:  nodeinfo.Words(diagnosis.RepairCommand),
+	}
 	r.add(step.Stage{Name: "register", Pace: step.Serial}, register)
 	r.correctRoles(planes, "if its Node lacks the role of a control plane", func(h spec.Host) labeling.Edit {
 		// The label comes last, so that a repeated run finds work that is left.
@@ -62,7 +65,7 @@ func (r *recoverer) correctRoles(hosts []spec.Host, reason string, editOf func(s
 	for i, h := range hosts {
 		list[i].Shortfall = &phases.Finding{
 			What: "the Node " + h.Name + " has the wrong role",
-			Fix:  []string{"see what it needs: hactl cluster status"},
+			Fix:  nodeinfo.Words("see what it needs: hactl cluster status"),
 		}
 	}
 	r.add(step.Stage{Name: "set roles", Pace: step.Parallel}, list...)

@@ -15,7 +15,7 @@ import (
 func (r *recoverer) refuseSplit() {
 	fault := r.etcd.Refusal()
 	if r.from.File != "" {
-		fault.Fixes = append(fault.Fixes, "to keep the data of a side, leave out --snapshot", "or, "+goBackFix)
+		fault.Fixes = fault.Fixes.And("to keep the data of a side, leave out --snapshot", "or, "+goBackFix)
 	}
 	r.fail(fault)
 }

@@ -55,7 +55,7 @@ func (r *repairer) skipUnjoinable() {
 		}
 		if err := cmp.Or(r.judgeEmptied(h), r.judgeMembers(h)); err != nil {
 			fault := failure.AsFault(err)
-			r.skip(h.Name+" cannot join again", fault.Error(), append(fault.Fixes, "then repair again")...)
+			r.skip(h.Name+" cannot join again", fault.Error(), append(fault.Fixes.Texts(), "then repair again")...)
 		}
 	}
 }

@@ -128,7 +128,7 @@ func (m Members) replacedIn(side *split.Side, h spec.Host) advice.Replaced {
 // WithoutPlanes returns the fixes for a command that cannot run while these control planes are silent.
 func (m Members) WithoutPlanes(silent []string) []string {
 	if m.Finding() != nil {
-		return m.Refusal().Fixes
+		return m.Refusal().Fixes.Texts()
 	}
 	silence := m.Silence()
 	fixes := silence.Fixes(silent, "")
@@ -158,7 +158,7 @@ func (b *builder) silence() advice.Silence {
 // comeBack returns the advice that makes a silent host usable.
 func (b *builder) comeBack(h spec.Host) []string {
 	if fault := b.State.Faults[h.Name]; fault != nil && len(fault.Fixes) > 0 {
-		return slices.Clone(fault.Fixes)
+		return fault.Fixes.Texts()
 	}
 	return b.silence().Fixes([]string{h.Name}, advice.RunAgain)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
-	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -91,7 +90,7 @@ func tryPaths(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) 
 // Readdressed makes the fixes of a result usable on the operator's machine, and returns it.
 func Readdressed(r *check.Result, origin advice.Origin) *check.Result {
 	for i, p := range r.Problems {
-		r.Problems[i].Fix, r.Problems[i].Actions = origin.Fixes(p.Fix, p.Actions)
+		r.Problems[i].Fix = origin.Fixes(p.Fix)
 	}
 	return r
 }
@@ -162,10 +161,9 @@ func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup
 // several nodes become one.
 func reworded(seen check.Observation) check.Observation {
 	var anyNode advice.Origin
-	for i, c := range seen.Causes {
-		seen.Causes[i].Fix = anyNode.Words(c.Fix)
-		for j, a := range c.Actions {
-			c.Actions[j] = anyNode.Reword(a)
+	for _, c := range seen.Causes {
+		for i, a := range c.Fix {
+			c.Fix[i] = anyNode.Reword(a)
 		}
 	}
 	return seen
@@ -176,17 +174,9 @@ func confined(seen check.Observation, origin advice.Origin) check.Observation {
 	if !origin.Untrusted {
 		return seen
 	}
-	for i, c := range seen.Causes {
-		fixes := []nodeinfo.Action{nodeinfo.Say(c.Fix)}
-		if len(c.Actions) > 0 {
-			fixes = slices.Clone(c.Actions)
-		}
-		for j, a := range fixes {
-			fixes[j] = origin.Confine(a)
-		}
-		texts, _ := nodeinfo.Split(fixes...)
-		if seen.Causes[i].Fix = strings.Join(texts, "; "); len(c.Actions) > 0 {
-			seen.Causes[i].Actions = fixes
+	for _, c := range seen.Causes {
+		for i, a := range c.Fix {
+			c.Fix[i] = origin.Confine(a)
 		}
 	}
 	return seen

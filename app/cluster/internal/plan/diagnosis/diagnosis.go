@@ -61,7 +61,7 @@ func (d *Diagnosis) readdress(damage *nodeinfo.Damage, speaker string, role spec
 	for _, h := range d.Spec.Present(spec.ControlPlane) {
 		origin.ControlPlanes = append(origin.ControlPlanes, h.Name)
 	}
-	damage.Fix, damage.Actions = origin.Fixes(damage.Fix, damage.Actions)
+	damage.Fix = origin.Fixes(damage.Fix)
 }
 
 // Damage returns all damage, beginning with the hosts on which others depend. Each has only those
@@ -147,7 +147,7 @@ func (d *Diagnosis) OfHost(h spec.Host) (list []nodeinfo.Damage) {
 	if former.IsValid() {
 		return []nodeinfo.Damage{{
 			Node: h.Name, Kind: nodeinfo.KindAddress, Thing: "its address", Condition: nodeinfo.Missing,
-			Evidence: []string{fmt.Sprintf("it has moved from %s to %s", former, h.Address)}, Fix: FollowMove(h, former),
+			Evidence: []string{fmt.Sprintf("it has moved from %s to %s", former, h.Address)}, Fix: nodeinfo.Words(FollowMove(h, former)...),
 		}}
 	}
 	list = d.lostFiles(h)
@@ -164,7 +164,7 @@ func (d *Diagnosis) OfHost(h spec.Host) (list []nodeinfo.Damage) {
 			damage.Evidence = append(damage.Evidence,
 				fmt.Sprintf("its clock is %s ahead of the other hosts", ahead.Round(time.Minute)))
 			damage.Remedies = nil
-			damage.Fix, damage.Actions = nodeinfo.Split(
+			damage.Fix = nodeinfo.Offer(
 				nodeinfo.Operator.Run("set its clock", advice.On(h.Name, "timedatectl set-ntp true")), nodeinfo.Say("then repair again"))
 		}
 		list = append(list, damage)
@@ -193,11 +193,10 @@ func Printable(d nodeinfo.Damage) nodeinfo.Damage {
 	d.Evidence = lines(d.Evidence)
 	d.Tried = lines(d.Tried)
 	d.Breaks = lines(d.Breaks)
-	fixes := nodeinfo.Pair(d.Fix[:min(len(d.Fix), mostLines)], d.Actions)
-	for i := range fixes {
-		fixes[i].Text = phases.Foreign(fixes[i].Text)
+	d.Fix = slices.Clone(d.Fix[:min(len(d.Fix), mostLines)])
+	for i, a := range d.Fix {
+		d.Fix[i].Text = phases.Foreign(a.Text)
 	}
-	d.Fix, d.Actions = nodeinfo.Split(fixes...)
 	d.Remedies = where(d.Remedies[:min(len(d.Remedies), mostLines)], func(r nodeinfo.Remedy) bool { return r.Text() != "" })
 	return d
 }

@@ -104,9 +104,9 @@ func TestWrongClockIsSetBeforeACertificateIsReplaced(t *testing.T) {
 		worker.Time = worker.Time.Add(ahead)
 		worker.Damage = []nodeinfo.Damage{{Thing: "kubelet.conf", Condition: nodeinfo.Expired, Remedies: []nodeinfo.Remedy{nodeinfo.Lend}}}
 		got := only(t, d)
-		setsClock := strings.Contains(fmt.Sprint(got.Fix), "hactl cluster ssh worker-1 -- timedatectl")
+		setsClock := strings.Contains(fmt.Sprint(got.Fix.Texts()), "hactl cluster ssh worker-1 -- timedatectl")
 		if setsClock != isToBlame || (len(got.Remedies) == 0) != isToBlame {
-			t.Errorf("%s ahead: remedies %q, fixes %q", ahead, got.Remedies, got.Fix)
+			t.Errorf("%s ahead: remedies %q, fixes %q", ahead, got.Remedies, got.Fix.Texts())
 		}
 	}
 }
@@ -193,7 +193,7 @@ func TestLastResortNamesTheCommandThatJoins(t *testing.T) {
 	} {
 		d := intact(t)
 		listNodes(d, edit)
-		if got := only(t, d).Fix; !strings.HasSuffix(got[len(got)-1], want) {
+		if got := only(t, d).Fix.Texts(); !strings.HasSuffix(got[len(got)-1], want) {
 			t.Errorf("got %q, want %q at the end", got, want)
 		}
 	}

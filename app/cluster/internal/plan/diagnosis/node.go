@@ -23,13 +23,13 @@ func (d *Diagnosis) ofNode(h spec.Host) []nodeinfo.Damage {
 		if c == nodeinfo.Missing {
 			join = "hactl cluster apply"
 		}
-		fixes, actions := nodeinfo.Split(
+		fixes := nodeinfo.Offer(
 			nodeinfo.Operator.Run("to let it join again", advice.On(h.Name, "hactl reset --force")),
 			nodeinfo.Operator.Run("and then", join))
 		return []nodeinfo.Damage{{
 			Node: h.Name, Kind: nodeinfo.KindNode, Thing: "Node " + h.Name, Condition: c,
 			Evidence: evidence, Remedies: []nodeinfo.Remedy{r},
-			Fix: fixes, Actions: actions,
+			Fix: fixes,
 		}}
 	}
 	i := slices.IndexFunc(d.Status.Nodes.Items, func(n health.Node) bool { return n.Name == h.Name })
@@ -71,7 +71,7 @@ func (d *Diagnosis) ofEmptied(h spec.Host) []nodeinfo.Damage {
 	if h.Role == spec.ControlPlane || canLend {
 		damage.Remedies = []nodeinfo.Remedy{nodeinfo.Join}
 	} else {
-		damage.Fix = []string{"if you trust the machine with a token: hactl cluster apply --lost " + h.Name}
+		damage.Fix = nodeinfo.Words("if you trust the machine with a token: hactl cluster apply --lost " + h.Name)
 	}
 	return []nodeinfo.Damage{damage}
 }

@@ -85,9 +85,9 @@ func (d *Diagnosis) withoutQuorum(list []nodeinfo.Damage) []nodeinfo.Damage {
 	if len(intact) == 0 {
 		recovery += " --snapshot FILE"
 	}
-	fixes := []nodeinfo.Action{nodeinfo.Operator.Run("", recovery)}
+	fixes := nodeinfo.Offer(nodeinfo.Operator.Run("", recovery))
 	if len(silent) > 0 {
-		fixes = nodeinfo.Pair(d.Silence.Fixes(silent, "repair again"), nil)
+		fixes = nodeinfo.Words(d.Silence.Fixes(silent, "repair again")...)
 	}
 	heading := "if that cannot be done"
 	if len(d.Silence.MayReturn(silent)) == 0 {
@@ -99,7 +99,7 @@ func (d *Diagnosis) withoutQuorum(list []nodeinfo.Damage) []nodeinfo.Damage {
 	for i := range list {
 		if IsEtcdData(list[i]) {
 			list[i].Remedies = nil
-			list[i].Fix, list[i].Actions = nodeinfo.Split(fixes...)
+			list[i].Fix = fixes
 			list[i].Evidence = append(list[i].Evidence,
 				"etcd has lost its quorum; members with intact data: "+cmp.Or(strings.Join(intact, ", "), "none"))
 		}

@@ -50,7 +50,7 @@ func TestDamagedMemberIsRebuiltOnlyFromAQuorum(t *testing.T) {
 		d := intact(t)
 		c.situation(d)
 		got := d.Damage()[0]
-		if diff := cmp.Diff(c.fixes, got.Fix); diff != "" || (len(got.Remedies) > 0) != (c.fixes == nil) {
+		if diff := cmp.Diff(c.fixes, got.Fix.Texts()); diff != "" || (len(got.Remedies) > 0) != (c.fixes == nil) {
 			t.Errorf("%s: the remedies are %q; fixes (-want +got):\n%s", c.reason, got.Remedies, diff)
 		}
 	}

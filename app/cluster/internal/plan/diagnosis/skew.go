@@ -62,6 +62,6 @@ func (d *Diagnosis) kubeletSkew(h spec.Host) (nodeinfo.Damage, bool) {
 		Breaks:   []string{nodeinfo.AnyPod},
 		Evidence: []string{"version skew: the kubelet " + installed + " is " + how + " the control plane's " + server},
 	}
-	damage.Fix, damage.Actions = nodeinfo.Split(fixes...)
+	damage.Fix = nodeinfo.Offer(fixes...)
 	return damage, true
 }

@@ -28,7 +28,7 @@ func judge(t *testing.T, cases map[string]judgement) {
 			}
 			var lines []string
 			for _, found := range verify.Check("", v, planOf(v, c.steps)) {
-				lines = append(append(lines, found.Host+": "+found.Fault.Error()), found.Fault.Fixes...)
+				lines = append(append(lines, found.Host+": "+found.Fault.Error()), found.Fault.Fixes.Texts()...)
 			}
 			if got := strings.Join(lines, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 				t.Errorf("got the refusal %q, want %q", got, c.want)

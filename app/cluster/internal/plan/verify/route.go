@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -97,7 +98,7 @@ func (f *forecast) checkRoutes(t step.Task, s step.Step, before map[string]survi
 			f.warnOfEndpoint()
 		default:
 			cut := f.cutOff(f.hosts[t.Host], r, i == 0)
-			cut.Fault.Fixes = f.fixesOf(v, cut.Fault.Fixes...)
+			cut.Fault.Fixes = nodeinfo.Words(f.fixesOf(v)...).With(cut.Fault.Fixes...)
 			return cut
 		}
 	}
@@ -114,23 +115,23 @@ func (f *forecast) cutOff(h spec.Host, r route, isEndpoint bool) *Violation {
 	v := Violates(h.Name, what, errors.New("nothing else there is known to lead to an API server, so these would lose the cluster: "+users))
 	switch {
 	case isEndpoint && h.Role == spec.ControlPlane && f.hasDeadEndpoint(): // nodes could not learn of another one
-		v.Fault.Fixes = []string{survival.LostEndpointFix}
+		v.Fault.Fixes = nodeinfo.Words(survival.LostEndpointFix)
 		return v
 	case !h.Absent && h.Role == spec.LoadBalancer:
-		v.Fault.Fixes = []string{"set absent: true for it, and add new load balancers with another keepalived.routerID"}
+		v.Fault.Fixes = nodeinfo.Words("set absent: true for it, and add new load balancers with another keepalived.routerID")
 	case isEndpoint && h.Role == spec.LoadBalancer:
-		v.Fault.Fixes = []string{"add another load balancer to the file, or set controlPlaneEndpoint to an address that works without any"}
+		v.Fault.Fixes = nodeinfo.Words("add another load balancer to the file, or set controlPlaneEndpoint to an address that works without any")
 	case isEndpoint:
-		v.Fault.Fixes = []string{"set controlPlaneEndpoint to an address that works without " + h.Name}
+		v.Fault.Fixes = nodeinfo.Words("set controlPlaneEndpoint to an address that works without " + h.Name)
 	default:
-		v.Fault.Fixes = []string{"follow these steps: hactl help configuration.md nodes-use-an-old-address"}
+		v.Fault.Fixes = nodeinfo.Words("follow these steps: hactl help configuration.md nodes-use-an-old-address")
 		v.Skippable = h.Role == spec.LoadBalancer
 	}
 	if h.Absent && !v.Skippable {
-		v.Fault.Fixes = append(v.Fault.Fixes, "or remove absent: true from "+h.Name)
+		v.Fault.Fixes = v.Fault.Fixes.And("or remove absent: true from " + h.Name)
 	}
 	if !h.Absent && isEndpoint && f.EndpointOf(&f.Spec.Cluster) != r.HostPort {
-		v.Fault.Fixes = append(v.Fault.Fixes, "or keep controlPlaneEndpoint: "+r.String())
+		v.Fault.Fixes = v.Fault.Fixes.And("or keep controlPlaneEndpoint: " + r.String())
 	}
 	return v
 }

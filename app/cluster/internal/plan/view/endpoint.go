@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
@@ -41,7 +42,7 @@ func DeadEndpoint(s *health.Status) []phases.Finding {
 	}
 	return []phases.Finding{{
 		Code: phases.EndpointDown, What: deadEndpoint, Why: phases.Foreign(e.URL + ": " + string(e.State)),
-		Fix: []string{"see what is wrong: hactl cluster status", "if what has served it is gone, " + survival.LostEndpointFix},
+		Fix: nodeinfo.Words("see what is wrong: hactl cluster status", "if what has served it is gone, "+survival.LostEndpointFix),
 	}}
 }
 

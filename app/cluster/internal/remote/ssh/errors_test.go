@@ -36,7 +36,7 @@ func TestErrorsNameTheirCause(t *testing.T) {
 			if err == nil || errors.Is(err, remote.ErrSilent) || errors.Is(err, remote.ErrDisconnected) {
 				t.Fatalf("the host has answered, but: %v", err)
 			}
-			if text := err.Error() + strings.Join(failure.AsFault(err).Fixes, "\n"); !strings.Contains(text, c.want) {
+			if text := err.Error() + strings.Join(failure.AsFault(err).Fixes.Texts(), "\n"); !strings.Contains(text, c.want) {
 				t.Errorf("%q is missing: %s", c.want, text)
 			}
 			if errors.Is(err, remote.ErrCredentials) != c.credentials {
@@ -83,7 +83,8 @@ func TestAdviceFollowsTheSSHConfiguration(t *testing.T) {
 		}
 		t.Setenv("PATH", dir)
 		_, err := New(Options{}).Dial(t.Context(), c.destination)
-		if fixes := strings.Join(failure.AsFault(err).Fixes, "\n"); !strings.Contains(fixes, c.want) || strings.Contains(fixes, c.unwanted) {
+		if fixes := strings.Join(failure.AsFault(err).Fixes.Texts(), "\n"); !strings.Contains(fixes, c.want) ||
+			strings.Contains(fixes, c.unwanted) {
 			t.Errorf("%s: %v\n%s", reason, err, fixes)
 		}
 	}

@@ -201,7 +201,7 @@ func refusals(t *testing.T, file string) {
 			conn.Close()
 		}
 		fault, refused := errors.AsType[*phases.Fault](err)
-		namesFix := refused && strings.Contains(strings.Join(fault.Fixes, "\n"), c.fix)
+		namesFix := refused && strings.Contains(strings.Join(fault.Fixes.Texts(), "\n"), c.fix)
 		if c.fix == "" && err != nil || c.fix != "" && !namesFix {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -216,9 +216,9 @@ func followsAdviceForChangedKey(t *testing.T, file string) {
 	if !refused {
 		t.Fatalf("a changed key: %v", err)
 	}
-	command := regexp.MustCompile(`ssh-keygen -R .* -f .*`).FindString(strings.Join(fault.Fixes, "\n"))
+	command := regexp.MustCompile(`ssh-keygen -R .* -f .*`).FindString(strings.Join(fault.Fixes.Texts(), "\n"))
 	if command == "" {
-		t.Fatalf("no command names the file of the old key: %q", fault.Fixes)
+		t.Fatalf("no command names the file of the old key: %q", fault.Fixes.Texts())
 	}
 	if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v: %s", command, err, out)

@@ -22,8 +22,8 @@ func TestFixFitsTheReasonWhySSHCannotStart(t *testing.T) {
 		{"there is no ssh", exec.ErrNotFound, "install the OpenSSH client"},
 	} {
 		fault := failure.AsFault(cannotStart(c.err))
-		if fault.Code() != phases.CodePreflight || !strings.Contains(strings.Join(fault.Fixes, "\n"), c.want) {
-			t.Errorf("%s: exit code %d with %q, want %q", c.reason, fault.Code(), fault.Fixes, c.want)
+		if fault.Code() != phases.CodePreflight || !strings.Contains(strings.Join(fault.Fixes.Texts(), "\n"), c.want) {
+			t.Errorf("%s: exit code %d with %q, want %q", c.reason, fault.Code(), fault.Fixes.Texts(), c.want)
 		}
 	}
 }

@@ -1,0 +1,59 @@
+package nodeinfo
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestFixesHaveTwoFieldsInJSON(t *testing.T) {
+	given := Damage{Kind: KindDisk, Thing: `"fix"`, Condition: Full, Latent: true,
+		Fix: Words("make room").With(Here.Look("see", "df"), Say("wait").Then("a while"))}
+	const want = `{"kind":"disk","thing":"\"fix\"","condition":"full","fix":["make room","see: df","wait, a while"],` +
+		`"actions":[{"text":"see","command":"df","looks":true}],"latent":true}`
+	data, err := json.Marshal(given)
+	if err != nil || string(data) != want {
+		t.Fatalf("got %s, %v", data, err)
+	}
+	var got Damage
+	if err := json.Unmarshal(data, &got); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(given, got); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
+	}
+}
+
+func TestDecodedFixesGetTheirActions(t *testing.T) {
+	for _, c := range []struct {
+		reason, fields string
+		want           Fixes
+	}{
+		{reason: "a fix needs no action", fields: `"fix":["see: df"]`, want: Words("see: df")},
+		{reason: "an action of no fix is left out", fields: `"fix":["wait"],"actions":[{"command":"reboot"}]`, want: Words("wait")},
+		{reason: "actions alone are no fixes", fields: `"actions":[{"command":"reboot"}]`},
+		{
+			reason: "equal texts take their actions in order, whichever field comes first",
+			fields: `"actions":[{"command":"df"},{"command":"df","place":"operator"}],"fix":["df","df","df"]`,
+			want:   Fixes{Here.Run("", "df"), Operator.Run("", "df"), Say("df")},
+		},
+	} {
+		var got DownHost
+		if err := json.Unmarshal([]byte("{"+c.fields+"}"), &got); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(c.want, got.Fix); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", c.reason, diff)
+		}
+	}
+}
+
+func TestRewordedFixKeepsItsCommand(t *testing.T) {
+	d := DownHost{Host: "a", Fix: Offer(Here.Run("old words", "a && b"))}
+	d.Fix[0].Text = "new words"
+	const want = `{"host":"a","fix":["new words: a && b"],"actions":[{"text":"new words","command":"a && b"}]}`
+	if data, err := encode(d); err != nil || string(data) != want {
+		t.Errorf("got %s, %v", data, err)
+	}
+}
