@@ -107,7 +107,7 @@ func (r *Result) Proves(node string) bool {
 func (r *Result) Symptom() machinestate.Symptom {
 	s := machinestate.Symptom{Traffic: true}
 	for _, p := range r.Problems {
-		s.Traffic, s.Text = s.Traffic && !slices.Contains([]Kind{PodStart, Scheduling, Exec}, p.Kind), s.Text+p.Why+"\n"
+		s.Traffic, s.Text = s.Traffic && !slices.Contains([]Kind{PodStart, Scheduling, Backends, Exec}, p.Kind), s.Text+p.Why+"\n"
 	}
 	return s
 }

@@ -118,7 +118,8 @@ func (p remoteProbe) addTo(pod *corev1.Pod) {
 // is new, it works only on nodes whose kube-proxy still follows the API.
 func (s *Setup) service(owner *batchv1.Job, servers discoveryv1.EndpointSlice) (*corev1.Service, *discoveryv1.EndpointSlice) {
 	service := &corev1.Service{ObjectMeta: s.ownedBy(owner, s.ID), Spec: corev1.ServiceSpec{
-		Ports: []corev1.ServicePort{{Name: "https", Port: servicePort}},
+		Ports:    []corev1.ServicePort{{Name: "https", Port: servicePort}},
+		Selector: map[string]string{runLabel: "no-pod"},
 	}}
 	slice := &discoveryv1.EndpointSlice{
 		ObjectMeta: s.ownedBy(owner, s.ID), AddressType: servers.AddressType, Endpoints: servers.Endpoints, Ports: servers.Ports,

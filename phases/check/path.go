@@ -23,6 +23,7 @@ const (
 	PodToPod      Kind = "pod-to-pod"      // a pod on From reaches one on To
 	FullSize      Kind = "full-size"       // the same, with packets as large as the MTU
 	Service       Kind = "service"         // a pod on From reaches a new Service
+	Backends      Kind = "backends"        // a new Service gets its endpoints; listed only if it is broken
 	NodeToService Kind = "node-to-service" // From itself reaches a new Service, and that of DNS
 	PodToAPI      Kind = "pod-to-api"      // a pod on From reaches the API's Service, or the API server of To
 	DNS           Kind = "dns"             // a pod on From resolves the names of Services

@@ -78,6 +78,9 @@ func start(ctx context.Context, t *Task) error {
 		others.Go(func() { s.saw(s.schedule(ctx)) })
 	}
 	created, err := s.createAll(ctx, nodes)
+	if !t.OwnNode && t.Setup.Service.IsValid() {
+		others.Go(func() { s.saw(s.awaitBackends(ctx)...) })
+	}
 	if err == nil {
 		err = s.awaitPods(ctx, created)
 	}
