@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/preflight"
 )
@@ -81,7 +82,7 @@ func (m *Machine) ObtainImage(ctx context.Context, image string, policy corev1.P
 	task := &preflight.Task{Runtime: m.Runtime, Images: []string{image}}
 	err := phases.Run(ctx, list, task, phases.Options{Notify: onlyProgress, Now: m.Now})
 	if err != nil {
-		notify(m.Warning("this run goes on without " + image + ": " + phases.Foreign(WithoutPhase(err).Error())))
+		notify(m.Warning("this run goes on without " + image + ": " + textfile.Foreign(WithoutPhase(err).Error())))
 	}
 	return err == nil
 }

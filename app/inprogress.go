@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -148,7 +149,7 @@ func (i *inspection) versions(ctx context.Context) error {
 	var tags, list []string
 	for _, p := range pods {
 		if c := p.Spec.Containers; len(c) > 0 && roster.Tag(c[0].Image) != "" {
-			tag := phases.Foreign(roster.Tag(c[0].Image))
+			tag := textfile.Foreign(roster.Tag(c[0].Image))
 			tags, list = append(tags, tag), append(list, p.Spec.NodeName+" runs "+tag)
 		}
 	}

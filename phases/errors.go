@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Code is the exit code that an error asks for.
@@ -27,11 +26,6 @@ const (
 func (c Code) Fault(what string, why error, fixes ...string) *Fault {
 	return &Fault{What: what, Why: why, Fixes: nodeinfo.Words(fixes...), Exit: c}
 }
-
-// Foreign returns a text that a server sent, for an error or a status: one line of
-// at most 200 characters. A longer text is cut, so that it cannot hide what hactl
-// itself says. It loses its middle, because the cause in a chain of errors comes last.
-func Foreign(text string) string { return textfile.Foreign(text) }
 
 // Fault is an error that users can act on: what is wrong, why, and how to fix it.
 // Other error types can offer the same with methods Fix() []string and

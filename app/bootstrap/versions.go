@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/claim"
 	"github.com/hactl/hactl/phases/node"
@@ -50,7 +51,7 @@ func (j *joiner) checkVersion() error {
 	if release.TooOld(version) {
 		fix = "join with kubeadm, or upgrade the cluster to v" + release.Oldest().Minor() + " with it first"
 	}
-	return phases.CodePreflight.Fault("the cluster runs Kubernetes "+phases.Foreign(version),
+	return phases.CodePreflight.Fault("the cluster runs Kubernetes "+textfile.Foreign(version),
 		errors.New("this hactl installs "+release.Range()), fix,
 		"or join with the files of v"+release.Nearest(version).Minor()+": --ignore-preflight-errors="+versionCheck)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
@@ -49,7 +50,7 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 			r.Works, r.Problems = false, append(r.Problems, check.Problem{
 				Kind: check.PodToPod, State: check.Prevented, Nodes: []string{h.Name},
 				Finding: phases.Finding{
-					What: "could not send traffic from " + h.Name + ", which does not answer", Why: phases.Foreign(silence.Error()),
+					What: "could not send traffic from " + h.Name + ", which does not answer", Why: textfile.Foreign(silence.Error()),
 					Fix: nodeinfo.Words("see why it does not answer: hactl cluster status"),
 				},
 			})

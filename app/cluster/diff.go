@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
@@ -116,7 +117,7 @@ func selectNodes(s *Spec, names []string) ([]spec.Host, error) {
 	nodes := append(s.Present(spec.ControlPlane), s.Present(spec.Worker)...)
 	for _, name := range names {
 		if !slices.ContainsFunc(nodes, func(h spec.Host) bool { return h.Name == name }) {
-			return nil, phases.CodeUsage.Fault("the file has no node "+phases.Foreign(name), nil, "name a control plane or a worker in --host")
+			return nil, phases.CodeUsage.Fault("the file has no node "+textfile.Foreign(name), nil, "name a control plane or a worker in --host")
 		}
 	}
 	return slices.DeleteFunc(nodes, func(h spec.Host) bool { return len(names) > 0 && !slices.Contains(names, h.Name) }), nil
@@ -176,7 +177,7 @@ func (r *DiffResult) add(host string, answer *nodeDiff) {
 	}
 	for _, p := range answer.Problems[:min(len(answer.Problems), report.Most)] {
 		r.Problems = append(r.Problems, phases.Finding{
-			What: host + ": not compared: " + phases.Foreign(p.What), Why: phases.Foreign(p.Why), Fix: p.Fix,
+			What: host + ": not compared: " + textfile.Foreign(p.What), Why: textfile.Foreign(p.Why), Fix: p.Fix,
 		})
 	}
 }
@@ -218,10 +219,10 @@ func (r *DiffResult) printDifferences(p *report.Printer) {
 func (r *DiffResult) Text(w io.Writer) error {
 	p := report.To(w)
 	for _, d := range r.Adopted {
-		p.Line("adopted on %s: %s", report.Names(d.Hosts, report.Most), phases.Foreign(d.Name))
+		p.Line("adopted on %s: %s", report.Names(d.Hosts, report.Most), textfile.Foreign(d.Name))
 	}
 	for _, d := range r.Dropped {
-		p.Line("reverted on %s: %s", report.Names(d.Hosts, report.Most), phases.Foreign(d.Name))
+		p.Line("reverted on %s: %s", report.Names(d.Hosts, report.Most), textfile.Foreign(d.Name))
 	}
 	r.printDifferences(p)
 	for _, f := range r.Problems {

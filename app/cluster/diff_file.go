@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -79,7 +80,7 @@ func deviationOf(file spec.File, facts *nodeinfo.Facts) string {
 	case facts.Files[file.To] != file.SHA256:
 		return "its content differs"
 	case file.Mode != 0 && facts.Modes[file.To] != mode:
-		return "its mode is " + phases.Foreign(facts.Modes[file.To]) + ", not " + mode
+		return "its mode is " + textfile.Foreign(facts.Modes[file.To]) + ", not " + mode
 	}
 	return ""
 }
@@ -96,7 +97,7 @@ func (r *DiffResult) addCopy(host string, d Deviation) {
 }
 
 func (r *DiffResult) addUncompared(what string, err error) {
-	r.Problems = append(r.Problems, phases.Finding{What: "not compared: " + what, Why: phases.Foreign(failure.AsFault(err).Error())})
+	r.Problems = append(r.Problems, phases.Finding{What: "not compared: " + what, Why: textfile.Foreign(failure.AsFault(err).Error())})
 }
 
 // compareManifests adds what others have changed of the objects that are not handed over. They belong to no host.
@@ -133,7 +134,7 @@ func (r *DiffResult) compareManifests(ctx context.Context, f *fleet.Fleet, s *Sp
 
 func (r *DiffResult) addObjects(m *spec.Manifest, changed observe.Changed) {
 	for _, object := range changed.Missing {
-		r.FromFile = append(r.FromFile, Deviation{Name: phases.Foreign(object.Title()), What: "it is missing", Source: m.From})
+		r.FromFile = append(r.FromFile, Deviation{Name: textfile.Foreign(object.Title()), What: "it is missing", Source: m.From})
 	}
 	for _, c := range changed.Fields {
 		did := "someone has removed "
@@ -141,7 +142,7 @@ func (r *DiffResult) addObjects(m *spec.Manifest, changed observe.Changed) {
 			did = c.Manager + " has set "
 		}
 		r.FromFile = append(r.FromFile, Deviation{
-			Name: phases.Foreign(c.Object), What: phases.Foreign(did + report.Names(c.Fields, mostNamed)), Source: m.From,
+			Name: textfile.Foreign(c.Object), What: textfile.Foreign(did + report.Names(c.Fields, mostNamed)), Source: m.From,
 			Fields: c.Fields, Manager: c.Manager,
 		})
 	}

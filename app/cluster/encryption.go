@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/app/encryption"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -59,7 +60,7 @@ func EncryptionStatus(ctx context.Context, in Input) (*Encryption, error) {
 			status, err = fleet.Ask[encryption.StatusResult](ctx, f.Host(h.Name), "encryption", "status")
 		}
 		if err != nil {
-			r.Unknown = append(r.Unknown, phases.Finding{What: h.Name, Why: phases.Foreign(failure.AsFault(err).What)})
+			r.Unknown = append(r.Unknown, phases.Finding{What: h.Name, Why: textfile.Foreign(failure.AsFault(err).What)})
 			continue
 		}
 		status.Node = h.Name

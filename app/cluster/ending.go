@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
@@ -163,7 +164,7 @@ func (w *watch) awaits(o *outcome, now time.Time) string {
 	case o.gap != "" && now.Sub(w.firstGap) < doubtLimit:
 		return o.gap
 	case len(o.starting) > 0 && waited < startLimit:
-		return "still starting: " + phases.Foreign(report.Names(o.starting, mostNamed))
+		return "still starting: " + textfile.Foreign(report.Names(o.starting, mostNamed))
 	}
 	return ""
 }
@@ -209,7 +210,7 @@ func noteOfStarting(s *health.Status) []string {
 	if len(s.Starting) == 0 {
 		return nil
 	}
-	return []string{"still starting: " + phases.Foreign(report.Names(s.Starting, report.Most)) + seeStatus}
+	return []string{"still starting: " + textfile.Foreign(report.Names(s.Starting, report.Most)) + seeStatus}
 }
 
 // concernsOf judges as status does, but for a run that has the lock.

@@ -22,6 +22,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/rollout"
@@ -83,7 +84,7 @@ func Import(ctx context.Context, access fleet.Options, destination string, o SSH
 	named, err := spec.CheckImported("the file", []byte(r.Config))
 	if len(named) > 1 || len(named) == 1 && named[0] != o.ConfigFile {
 		return nil, failure.On(destination, phases.CodeUnsafe.Fault("its answers name files of this machine, which hactl never records",
-			errors.New(phases.Foreign(strings.Join(named, ", "))), "find out who has changed "+spec.RecordFile, "then import from another control plane"))
+			errors.New(textfile.Foreign(strings.Join(named, ", "))), "find out who has changed "+spec.RecordFile, "then import from another control plane"))
 	}
 	if err != nil {
 		r.Warnings = append(r.Warnings, "edit it before use: "+err.Error())
@@ -146,7 +147,7 @@ func (r *Imported) nameOmitted(record *spec.Record) {
 	}
 	if len(record.Hosts.Keep) > 0 {
 		r.Warnings = append(r.Warnings, "these stay as they are until the file sets them, and new hosts do not get them: "+
-			phases.Foreign(strings.Join(record.Hosts.Keep, ", ")))
+			textfile.Foreign(strings.Join(record.Hosts.Keep, ", ")))
 	}
 	if record.Format == 0 && len(record.Hosts.Keep) > 0 {
 		r.Warnings = append(r.Warnings, "this control plane has no record of a file; add any etcd hosts, load balancers, charts and files yourself")

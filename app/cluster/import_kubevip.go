@@ -7,7 +7,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -25,13 +25,13 @@ func describeKubeVIP(status *health.Status, own *nodeinfo.KubeVIP) []string {
 		}
 	}
 	first := status.KubeVIP[0]
-	warnings := []string{phases.Foreign(kubevip.Name + " serves " + first.Address() + " (" + strings.Join(states, "; ") + ")")}
+	warnings := []string{textfile.Foreign(kubevip.Name + " serves " + first.Address() + " (" + strings.Join(states, "; ") + ")")}
 	if first.DaemonSet != "" { // new control planes get its pod
 		return warnings
 	}
 	steps := advice.CarryKubeVIP(first.Node, "")
 	if own != nil {
-		steps = advice.CarryKubeVIP(phases.Foreign(status.Node), own.Manifest)
+		steps = advice.CarryKubeVIP(textfile.Foreign(status.Node), own.Manifest)
 	}
 	return append(warnings, "the file lacks "+kubevip.Name+", which a new control plane needs\n"+strings.Join(steps, "\n"))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -121,7 +122,7 @@ func Logs(ctx context.Context, in Input, o LogOptions, show func(line string)) e
 	case o.Follow && ctx.Err() != nil:
 		return nil
 	case err == nil && code != 0:
-		err = phases.CodeFailed.Fault("cannot read the log of "+name, errors.New(phases.Foreign(stderr.String())))
+		err = phases.CodeFailed.Fault("cannot read the log of "+name, errors.New(textfile.Foreign(stderr.String())))
 	case err == nil && lines.count == 0:
 		err = phases.CodeFailed.Fault("it has no log of "+name, nil, "see whether it should run there, and why it does not: hactl cluster status")
 	}

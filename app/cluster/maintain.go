@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -83,7 +84,7 @@ func (in Input) noteLeftOut(_ context.Context, _ *fleet.Fleet, r *Result, status
 		}
 	}
 	if len(unlisted) > 0 {
-		r.Notes = append(r.Notes, "not in the file, and so not reconnected: "+phases.Foreign(report.Names(unlisted, report.Most))+"; "+fix)
+		r.Notes = append(r.Notes, "not in the file, and so not reconnected: "+textfile.Foreign(report.Names(unlisted, report.Most))+"; "+fix)
 	}
 }
 

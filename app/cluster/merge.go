@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/export"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -80,7 +81,7 @@ func (r *Merged) merge(issued *clientcmdapi.Config) (*clientcmdapi.Cluster, erro
 	files := clientcmd.NewDefaultPathOptions()
 	own, err := files.GetStartingConfig()
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("cannot read your kubeconfig", errors.New(phases.Foreign(err.Error())), "correct it, or name another in KUBECONFIG")
+		return nil, phases.CodeUsage.Fault("cannot read your kubeconfig", errors.New(textfile.Foreign(err.Error())), "correct it, or name another in KUBECONFIG")
 	}
 	if takenByOther(own, name, cluster) {
 		return nil, phases.CodeUnsafe.Fault("your kubeconfig uses the name "+name+" for another cluster", nil, "choose another one: --context NAME")

@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // restorable finds the snapshot of a recovery, and reads what the plan must know of it.
@@ -68,7 +68,7 @@ func (r *restorable) readStored(ctx context.Context, s *source) error {
 
 // readAgain finds the snapshot of an unfinished recovery. Only the plan knows whether it can do without.
 func (r *restorable) readAgain(ctx context.Context, f *fleet.Fleet, run *nodeinfo.Recovery) error {
-	r.File = phases.Foreign(run.Stored)
+	r.File = textfile.Foreign(run.Stored)
 	for _, h := range keepers(f) {
 		if sum, _ := h.Sum(ctx, nodeinfo.HeldSnapshot); sum != run.Snapshot { // most hosts have none
 			continue

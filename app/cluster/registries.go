@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -13,7 +13,7 @@ import (
 func ignoredRegistries(facts map[string]*nodeinfo.Facts) (advice []string) {
 	hosts := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(facts)) {
-		if why := phases.Foreign(facts[name].IgnoredRegistries); why != "" {
+		if why := textfile.Foreign(facts[name].IgnoredRegistries); why != "" {
 			hosts[why] = append(hosts[why], name)
 		}
 	}

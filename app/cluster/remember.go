@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -28,7 +28,7 @@ func hostNotes(seen *observe.Examination, shown func(host, line string) bool, li
 		var lines []string
 		all := linesOf(facts)
 		for _, line := range all[:min(len(all), mostChangedLines)] {
-			if line = phases.Foreign(line); !shown(h.Name, line) {
+			if line = textfile.Foreign(line); !shown(h.Name, line) {
 				lines = append(lines, line)
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -290,17 +291,17 @@ func awaited(s *health.Status, unavailable error, repaired []nodeinfo.Damage) st
 	}
 	for _, n := range s.Nodes.Items {
 		if concerns(n.Name) && !n.Ready {
-			return phases.Foreign(n.Name) + " is not Ready"
+			return textfile.Foreign(n.Name) + " is not Ready"
 		}
 	}
 	for _, m := range s.Etcd.Members {
 		if concerns(m.Name) && (m.Error != "" || m.Role == health.Learner) {
-			return "the etcd member " + phases.Foreign(m.Name) + " does not vote"
+			return "the etcd member " + textfile.Foreign(m.Name) + " does not vote"
 		}
 	}
 	for _, server := range s.APIServers.Items {
 		if (server.Name == "" || concerns(server.Name)) && server.State != health.OK { // the endpoint has no name
-			return phases.Foreign(server.URL + ": " + string(server.State))
+			return textfile.Foreign(server.URL + ": " + string(server.State))
 		}
 	}
 	return ""

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -175,7 +176,7 @@ func (r *Result) printSummary(p *report.Printer) {
 		printChanges(p, r.Changes)
 	}
 	for _, m := range r.Moves {
-		p.Line("moved: %s from %s to %s", cmp.Or(phases.Foreign(m.Host), "the endpoint"), m.Old, m.New)
+		p.Line("moved: %s from %s to %s", cmp.Or(textfile.Foreign(m.Host), "the endpoint"), m.Old, m.New)
 	}
 	for _, o := range r.Overrides[:min(len(r.Overrides), report.Most)] {
 		p.Line("overrides: %s", o)
@@ -205,7 +206,7 @@ func printTarget(p *report.Printer, id *step.Identity) {
 	}
 	p.Line("")
 	p.Line("The cluster on these hosts:")
-	p.Line("  name      %s", cmp.Or(phases.Foreign(id.Name), "not known"))
+	p.Line("  name      %s", cmp.Or(textfile.Foreign(id.Name), "not known"))
 	p.Line("  endpoint  %s", cmp.Or(id.Endpoint, "not known"))
 	p.Line("  age       %s", age)
 	p.Line("  Nodes     %s", nodes)

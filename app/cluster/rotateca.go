@@ -70,13 +70,13 @@ func readKeys(dir string, names []string) (map[string][]byte, error) {
 
 func rotationNotes(status *rotateca.Result) (notes []string) {
 	for _, d := range status.Dependents[:min(len(status.Dependents), report.Most)] {
-		notes = append(notes, phases.Foreign(fmt.Sprintf("%s %s depends on the old keys: %s", d.Kind, d.Name, d.Fix)))
+		notes = append(notes, textfile.Foreign(fmt.Sprintf("%s %s depends on the old keys: %s", d.Kind, d.Name, d.Fix)))
 	}
 	if more := len(status.Dependents) - report.Most; more > 0 {
 		notes = append(notes, fmt.Sprintf("so do %d more: hactl cluster rotate-ca --status -o json", more))
 	}
 	for _, note := range status.Notes {
-		notes = append(notes, phases.Foreign(note))
+		notes = append(notes, textfile.Foreign(note))
 	}
 	if !status.Rotation.Finished {
 		notes = append(notes, "The old keys are still trusted. Next: hactl cluster kubeconfig, then hactl cluster rotate-ca --finish")

@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/port/s3"
@@ -68,7 +69,7 @@ func (r *Snapshots) Text(w io.Writer) error {
 				if s3.IsObject(s.Directory) {
 					place = s.Directory
 				}
-				row(s.Name, s.Time.UTC().Format(time.RFC3339), report.Size(s.Size), cmp.Or(phases.Foreign(s.KubernetesVersion), "-"), place)
+				row(s.Name, s.Time.UTC().Format(time.RFC3339), report.Size(s.Size), cmp.Or(textfile.Foreign(s.KubernetesVersion), "-"), place)
 			}
 		})
 	}

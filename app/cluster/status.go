@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -83,7 +84,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	if fault := in.unreachable(f, phases.CodeFailed); fault != nil {
 		r := &StatusResult{Hosts: in.hostsOf(f), Error: fault.Error(), unreachable: fault}
 		for _, h := range r.Hosts {
-			h.Problem, h.Fix = phases.Foreign(f.Silent[h.Name].Error()), fault.Fixes.Texts()
+			h.Problem, h.Fix = textfile.Foreign(f.Silent[h.Name].Error()), fault.Fixes.Texts()
 		}
 		return r, nil
 	}
@@ -119,7 +120,7 @@ func (in Input) judge(ctx context.Context, f *fleet.Fleet, seen *observe.Examina
 	for _, h := range r.Hosts {
 		symptom, problem := r.inspect(f, seen, h)
 		h.symptom = symptom
-		h.Problem = phases.Foreign(problem)
+		h.Problem = textfile.Foreign(problem)
 	}
 	if seen.Obstacle != nil && seen.Obstacle.Code == plan.RecoverySymptom {
 		r.addRecovery(seen)
@@ -197,7 +198,7 @@ func (r *StatusResult) addSplit(seen *observe.Examination) {
 	for _, h := range r.Hosts {
 		for _, side := range r.Split.Sides {
 			if slices.Contains(side.Hosts, h.Name) {
-				h.Problem = "in the etcd cluster " + phases.Foreign(side.ClusterID)
+				h.Problem = "in the etcd cluster " + textfile.Foreign(side.ClusterID)
 				h.Fix = nil
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/profile"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -101,7 +102,7 @@ func (c *copies) finding() phases.Finding {
 	}
 	f := phases.Finding{
 		What:  "the control planes have different copies of " + c.path,
-		Why:   "it is read by " + phases.Foreign(report.Names(c.readers, report.Most)) + "; " + strings.Join(versions, "; "),
+		Why:   "it is read by " + textfile.Foreign(report.Names(c.readers, report.Most)) + "; " + strings.Join(versions, "; "),
 		Code:  phases.CopiesDiffer,
 		Thing: c.path,
 	}

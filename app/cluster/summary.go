@@ -5,7 +5,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -45,7 +45,7 @@ func (s *Summary) print(p *report.Printer, proof *check.Result) {
 			if n.Ready {
 				state = "Ready"
 			}
-			row(phases.Foreign(n.Name), string(role), phases.Foreign(n.Address), phases.Foreign(n.Version), state)
+			row(textfile.Foreign(n.Name), string(role), textfile.Foreign(n.Address), textfile.Foreign(n.Version), state)
 		}
 	})
 	if more := len(s.Nodes) - report.Most; more > 0 {

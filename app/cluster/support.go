@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/sealed"
@@ -77,7 +78,7 @@ func (c *collector) write(ctx context.Context, in Input, w io.Writer) error {
 	}
 	defer f.Close()
 	for name, err := range f.Silent {
-		c.Notes = append(c.Notes, name+": "+phases.Foreign(err.Error()))
+		c.Notes = append(c.Notes, name+": "+textfile.Foreign(err.Error()))
 	}
 	compressed := gzip.NewWriter(w)
 	c.archive = tar.NewWriter(compressed)
@@ -103,7 +104,7 @@ func (c *collector) collect(ctx context.Context, h *fleet.Host) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
-		c.Notes = append(c.Notes, h.Name+": "+phases.Foreign(err.Error()))
+		c.Notes = append(c.Notes, h.Name+": "+textfile.Foreign(err.Error()))
 		return err
 	}
 	c.Hosts = append(c.Hosts, h.Name)

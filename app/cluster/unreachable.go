@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -34,7 +35,7 @@ func (in Input) unreachable(f *fleet.Fleet, code phases.Code) *phases.Fault {
 	}
 	var why []error
 	for _, cause := range causes[:min(len(causes), mostNamed)] {
-		why = append(why, fmt.Errorf("%s (%s)", phases.Foreign(cause), report.Names(hosts[cause], mostNamed)))
+		why = append(why, fmt.Errorf("%s (%s)", textfile.Foreign(cause), report.Names(hosts[cause], mostNamed)))
 	}
 	what, login := fmt.Sprintf("cannot reach any of the %d hosts over SSH", len(tried)), []string{"ssh"}
 	if len(tried) == 1 {

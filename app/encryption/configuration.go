@@ -6,6 +6,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
@@ -22,7 +23,7 @@ func (s configuration) fetch(ctx context.Context) (*config.Cluster, error) {
 		return nil, err
 	}
 	if release.TooNew(c.Version) { // storing it would lose the fields that hactl does not know
-		return nil, phases.CodeUnsafe.Fault("Kubernetes "+phases.Foreign(c.Version)+" is newer than this hactl knows", nil, "use a newer hactl")
+		return nil, phases.CodeUnsafe.Fault("Kubernetes "+textfile.Foreign(c.Version)+" is newer than this hactl knows", nil, "use a newer hactl")
 	}
 	return c, publish.FetchOwn(ctx, s.m.API, wait.Outage, c)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/encryption"
 	"github.com/hactl/hactl/phases/shared/atrest"
@@ -68,7 +69,7 @@ func Status(ctx context.Context, a *app.App) (*StatusResult, error) {
 	}
 	m.ConnectRunning(ctx, own, "")
 	if p, err := (rotation.Store{API: m.API, Limit: contact.AnswerLimit}).Current(ctx); err != nil {
-		r.find("it is not known whether a change is under way: "+phases.Foreign(err.Error()), "see why: hactl status")
+		r.find("it is not known whether a change is under way: "+textfile.Foreign(err.Error()), "see why: hactl status")
 	} else if p != nil && p.Kind == string(rotation.Encryption) {
 		r.Rotation = p
 	}
@@ -84,7 +85,7 @@ func (r *StatusResult) judge(ring atrest.Keyring, census encryption.Census) {
 	names := append(census.Keys(), ring.Names()...)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		k := KeyUse{Name: phases.Foreign(name), Secrets: len(census[name])}
+		k := KeyUse{Name: textfile.Foreign(name), Secrets: len(census[name])}
 		switch {
 		case r.Mode == atrest.Custom:
 		case name == ring.Write:
@@ -110,7 +111,7 @@ func (r *StatusResult) Code() phases.Code { return app.FailedUnless(len(r.Findin
 func (r *StatusResult) Text(w io.Writer) error {
 	p := report.To(w)
 	if r.Mode == atrest.Custom {
-		p.Line("%s uses your own configuration, %s.", r.Node, phases.Foreign(r.File))
+		p.Line("%s uses your own configuration, %s.", r.Node, textfile.Foreign(r.File))
 	} else {
 		p.Line("Encryption at rest is %s on %s.", r.Mode, r.Node)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/recovery"
@@ -37,7 +38,7 @@ type InventoryResult struct {
 func (r *InventoryResult) Text(w io.Writer) error {
 	p := report.To(w)
 	for _, name := range slices.Sorted(maps.Keys(r.Inventory.Nodes)) {
-		p.Line("%s: %d", phases.Foreign(name), len(r.Inventory.Nodes[name]))
+		p.Line("%s: %d", textfile.Foreign(name), len(r.Inventory.Nodes[name]))
 	}
 	if n := len(r.Inventory.Unreadable); n > 0 {
 		p.Line("cannot be decrypted or decoded: %d", n)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/port/host"
@@ -159,7 +160,7 @@ func (k *keylessRun) remove(ctx context.Context, choose func([]snapshot.Stored) 
 		err = snapshot.RemoveKeyless(phases.Reporting(ctx, "prune", k.notify, k.m.Now), k.m.Host, list, surplus)
 	}
 	if err != nil {
-		k.notify(k.m.Warning("old snapshots are not removed: " + phases.Foreign(err.Error())))
+		k.notify(k.m.Warning("old snapshots are not removed: " + textfile.Foreign(err.Error())))
 	}
 	return err == nil && len(surplus) > 0
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -179,7 +180,7 @@ func completeRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, lock
 		// The disk must have space for the new one.
 		old := SnapshotRemoveInput{Directory: in.Directory, Keep: max(in.Keep-1, 1), proven: r.Own.Proven}
 		if _, err := SnapshotRemove(ctx, a, old, warn); err != nil {
-			phases.Warn(ctx, "old snapshots are not removed: "+phases.Foreign(app.WithoutPhase(err).Error())) // a bucket can forbid it
+			phases.Warn(ctx, "old snapshots are not removed: "+textfile.Foreign(app.WithoutPhase(err).Error())) // a bucket can forbid it
 		}
 		s, err := SnapshotSave(ctx, a, SnapshotSaveInput{
 			Directory: in.Directory, Passphrase: lock.Passphrase, Recipients: lock.Recipients, Plain: in.Plain, Scheduled: true, Datastore: true,

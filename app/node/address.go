@@ -115,7 +115,7 @@ func SetAddress(ctx context.Context, a *app.App, in AddressInput, notify func(ph
 	s.ready.WarnOfProbes(phases.Reporting(ctx, "probes", notify, m.Now))
 	r := addressResult(ctx, m, &s.task)
 	if in.Moves != "" && !in.DryRun && len(r.Leftovers) > 0 {
-		notify(m.Warning("these still name an old address: " + phases.Foreign(strings.Join(r.Leftovers, ", "))))
+		notify(m.Warning("these still name an old address: " + textfile.Foreign(strings.Join(r.Leftovers, ", "))))
 	}
 	return r, nil
 }

@@ -50,7 +50,7 @@ func Drain(ctx context.Context, a *app.App, in DrainInput, notify func(phases.Ev
 func (s *survey) drainTask(ctx context.Context, in DrainInput) (*maintenance.Task, error) {
 	for _, name := range slices.Concat(in.Names, in.Leaving) {
 		if !roster.IsHost(name) {
-			return nil, phases.CodeUsage.Fault(phases.Foreign(name)+" is not the name of a node", nil).With(
+			return nil, phases.CodeUsage.Fault(textfile.Foreign(name)+" is not the name of a node", nil).With(
 				nodeinfo.Here.Run("to list them", "hactl status"))
 		}
 	}
@@ -86,7 +86,7 @@ func (r *DrainForecast) Text(w io.Writer) error {
 	for _, d := range r.Nodes {
 		lines := drain.Consequences(d)
 		for _, v := range d.Volumes {
-			lines = append(lines, phases.Foreign("it has the only copy of the volume "+v.Name+" of the claim "+v.Claim))
+			lines = append(lines, textfile.Foreign("it has the only copy of the volume "+v.Name+" of the claim "+v.Claim))
 		}
 		if len(lines) == 0 && drain.Refusal(d, drain.Consent{}) == nil {
 			lines = []string{"all of its workloads stay available"}
@@ -169,7 +169,7 @@ func Await(ctx context.Context, a *app.App, in AwaitInput, notify func(phases.Ev
 				t.Name = "the drained nodes"
 				return drain.AwaitRemembered(ctx, t.API, in.Limit, in.Consent)
 			}
-			t.Name = phases.Foreign(before.Nodes[0].Node)
+			t.Name = textfile.Foreign(before.Nodes[0].Node)
 			return drain.Await(ctx, t.API, in.Limit, before, in.Consent)
 		},
 	}}

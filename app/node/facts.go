@@ -23,7 +23,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/maintenance"
@@ -172,7 +172,7 @@ func (s *survey) readPending(ctx context.Context, certDir string) {
 // ok reports whether err is nil. It notes any error but that of a missing file.
 func (s *survey) ok(err error) bool {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.Problems = append(s.Problems, phases.Foreign(err.Error()))
+		s.Problems = append(s.Problems, textfile.Foreign(err.Error()))
 	}
 	return err == nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -39,7 +40,7 @@ func Hold(ctx context.Context, a *app.App, in HoldInput, notify func(phases.Even
 	}
 	local := host.NewLocal("")
 	defer local.Close()
-	release, err := local.Lock(ctx, cmp.Or(in.file, holdFile), fmt.Sprintf("%s\n%d", phases.Foreign(in.Holder), os.Getpid()))
+	release, err := local.Lock(ctx, cmp.Or(in.file, holdFile), fmt.Sprintf("%s\n%d", textfile.Foreign(in.Holder), os.Getpid()))
 	var locked *host.LockedError
 	if errors.As(err, &locked) {
 		return nil, &nodeinfo.ReasonError{Reason: nodeinfo.ReasonHeld, Err: phases.CodeUnsafe.Fault(

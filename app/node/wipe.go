@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -106,11 +107,11 @@ func (r *WipeResult) Text(w io.Writer) error {
 		p.Line("Nothing was deleted.")
 	default:
 		for _, name := range r.Deleted {
-			p.Line("deleted %s", phases.Foreign(name))
+			p.Line("deleted %s", textfile.Foreign(name))
 		}
 	}
 	for _, k := range r.Kept {
-		p.Line("stays: %s: %s", phases.Foreign(k.Path), k.Content)
+		p.Line("stays: %s: %s", textfile.Foreign(k.Path), k.Content)
 	}
 	return p.Err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/migration"
@@ -23,7 +24,7 @@ func (s *savedCluster) chooseDatastore(cluster *config.Cluster, in RestoreInput)
 			cluster.Datastore, cluster.Etcd = nil, config.Etcd{}
 		}
 	case had == nil || had.Type != kind:
-		return phases.CodeUsage.Fault("the snapshot cannot be restored into this "+phases.Foreign(string(kind)), nil,
+		return phases.CodeUsage.Fault("the snapshot cannot be restored into this "+textfile.Foreign(string(kind)), nil,
 			"choose the type of datastore that its cluster had, or etcd without an endpoint")
 	default:
 		had.Endpoint = cmp.Or(in.DatastoreEndpoint, had.Endpoint)

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/bundle"
 	"github.com/hactl/hactl/phases/port/host"
@@ -103,7 +104,7 @@ func (o origin) Error() string {
 	case o.name == "":
 		return o.saver + ", in the cluster with the CA " + o.ca
 	}
-	return fmt.Sprintf("%s, in the cluster %q with the CA %s", o.saver, phases.Foreign(o.name), o.ca)
+	return fmt.Sprintf("%s, in the cluster %q with the CA %s", o.saver, textfile.Foreign(o.name), o.ca)
 }
 
 // placesNote lists, for the confirmation, the files that the snapshot puts in unusual places.

@@ -12,6 +12,7 @@ import (
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/recovery"
@@ -94,7 +95,7 @@ func (old Replaced) checkOrigin(ctx context.Context, machine host.Host, content 
 			fixes[0], nodeinfo.Say("or, to make the earlier keys valid again and let all workers join again, add: --allow-other-cluster"))
 	}
 	if !slices.Contains(old.CAs, saved.ca) {
-		return phases.CodeUnsafe.Fault("the snapshot is of another cluster than the hosts, whose CA is "+phases.Foreign(old.CAs[0]), saved).With(fixes...)
+		return phases.CodeUnsafe.Fault("the snapshot is of another cluster than the hosts, whose CA is "+textfile.Foreign(old.CAs[0]), saved).With(fixes...)
 	}
 	// The CA's certificate is public. With an external CA, no snapshot can show more.
 	if _, hasKey := content.Authority([]string{saved.ca}); own.hasKey && !hasKey && !byPassphrase {

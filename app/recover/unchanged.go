@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -47,5 +48,5 @@ func CheckUnchanged(ctx context.Context, a *app.App, flag, value string) error {
 	if value == "" || slices.Contains(has, value) {
 		return nil
 	}
-	return phases.CodeUsage.Fault("without --snapshot, recover cannot change --"+flag+" to "+phases.Foreign(value), nil).With(fix)
+	return phases.CodeUsage.Fault("without --snapshot, recover cannot change --"+flag+" to "+textfile.Foreign(value), nil).With(fix)
 }

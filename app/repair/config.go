@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -108,7 +109,7 @@ func (s *session) fallback(ctx context.Context) (*config.Cluster, error) {
 		name, endpoint := conf.Contexts[conf.CurrentContext].Cluster, c.ControlPlaneEndpoint.Host
 		if name != c.Name || endpoint != "" && !strings.Contains(conf.Cluster.Server, endpoint) {
 			return nil, phases.CodeUnsafe.Fault("the file describes another cluster",
-				fmt.Errorf("admin.conf is for %s at %s", phases.Foreign(name), phases.Foreign(conf.Cluster.Server)),
+				fmt.Errorf("admin.conf is for %s at %s", textfile.Foreign(name), textfile.Foreign(conf.Cluster.Server)),
 				"use the file with which the cluster was last changed")
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -47,7 +48,7 @@ func (s *session) awaitContainers(ctx context.Context, before map[string]corev1.
 		Check: func(ctx context.Context) (bool, string, error) {
 			now, err := s.containerStates(ctx)
 			if err != nil {
-				return false, phases.Foreign(err.Error()), nil
+				return false, textfile.Foreign(err.Error()), nil
 			}
 			for _, name := range slices.Sorted(maps.Keys(now)) {
 				if before[name].Ready && (!now[name].Ready || now[name].ContainerID == before[name].ContainerID) {

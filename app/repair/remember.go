@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/port/host"
@@ -122,7 +123,7 @@ func Examine(ctx context.Context, a *app.App, scope nodeinfo.Scope, facts *nodei
 	facts.Damage, facts.Shared = s.diagnoseForCluster(ctx)
 	if s.task.IsNode() {
 		for _, fault := range s.preflight(ctx) {
-			facts.Unfit = append(facts.Unfit, phases.Foreign(fault.Error()))
+			facts.Unfit = append(facts.Unfit, textfile.Foreign(fault.Error()))
 		}
 	}
 	facts.Recorded = s.task.IsRecorded(ctx)

@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/host"
@@ -150,18 +151,18 @@ func (in Input) validate() error {
 	}
 	for _, peer := range in.Peers {
 		if !roster.IsHost(peer) {
-			return phases.CodeUsage.Fault("--peer "+phases.Foreign(peer)+" is not an address", nil, "for example: --peer 10.0.0.12,10.0.0.13")
+			return phases.CodeUsage.Fault("--peer "+textfile.Foreign(peer)+" is not an address", nil, "for example: --peer 10.0.0.12,10.0.0.13")
 		}
 	}
 	for _, name := range in.Without {
 		if !slices.Contains(addonNames, name) {
-			return phases.CodeUsage.Fault("--without "+phases.Foreign(name)+" is not an addon", nil, "use one of: "+strings.Join(addonNames, ", "))
+			return phases.CodeUsage.Fault("--without "+textfile.Foreign(name)+" is not an addon", nil, "use one of: "+strings.Join(addonNames, ", "))
 		}
 	}
 	suspects := append([]string{config.KubeletUnit, repair.ContainerdUnit, "crio.service"}, machinestate.Pods...)
 	for _, name := range in.Suspects {
 		if !slices.Contains(suspects, name) {
-			return phases.CodeUsage.Fault("--suspect "+phases.Foreign(name)+" is nothing that a repair can try", nil, "use one of: "+strings.Join(suspects, ", "))
+			return phases.CodeUsage.Fault("--suspect "+textfile.Foreign(name)+" is nothing that a repair can try", nil, "use one of: "+strings.Join(suspects, ", "))
 		}
 	}
 	_, err := in.versions()

@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/kubelet"
@@ -216,5 +217,5 @@ func (s *session) mayStop(ctx context.Context) error {
 		return nil
 	}
 	fixes := append(verdict.Fixes, "repair the other control planes first", "or accept a short outage: --allow-outage")
-	return phases.CodeUnsafe.Fault("its control plane would stop, and no other can take over", errors.New(phases.Foreign(verdict.Why)), fixes...)
+	return phases.CodeUnsafe.Fault("its control plane would stop, and no other can take over", errors.New(textfile.Foreign(verdict.Why)), fixes...)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/cleanup"
 	"github.com/hactl/hactl/phases/loadbalancer"
@@ -47,7 +48,7 @@ func (r *resetter) checkOutage(ctx context.Context, notify func(phases.Event)) e
 	}
 	r.others = others{servers: node.OtherURLs(servers), ready: servers.Other}
 	verdict := node.Judge(ctx, servers, survival.Loss{Host: node.Name, Parts: survival.APIServer | survival.Balancer})
-	reason := phases.Foreign(verdict.Why)
+	reason := textfile.Foreign(verdict.Why)
 	switch {
 	case verdict.Answer == survival.Yes || ctx.Err() != nil:
 	case !verdict.Refuses():

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/cleanup"
@@ -198,7 +199,7 @@ func (r *Result) printWiped(p *report.Printer) {
 		p.Line("")
 		p.Line("The other control planes work, so these copies of the cluster's data and keys are deleted:")
 		for _, name := range r.Deleted {
-			p.Line("  %s", phases.Foreign(name))
+			p.Line("  %s", textfile.Foreign(name))
 		}
 	}
 	if r.whyKept != "" && len(r.Kept) > 0 {
@@ -213,6 +214,6 @@ func (r *Result) printWiped(p *report.Printer) {
 	p.Line("")
 	p.Line("This machine keeps data or keys. Before you give it away, save what you need, and delete:")
 	for _, k := range further {
-		p.Line("  %s: %s", phases.Foreign(k.Path), k.Content)
+		p.Line("  %s: %s", textfile.Foreign(k.Path), k.Content)
 	}
 }

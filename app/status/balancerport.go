@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -49,13 +50,13 @@ func portRivals(ctx context.Context, api kube.API, nodes []health.Node, limit ti
 		listening, diverting := wanting(pods, port, c.LoadBalancer)
 		if len(listening) > 0 {
 			advice = append(advice, fmt.Sprintf("these pods want port %d, which the load balancer of their control plane has: %s; %s",
-				port, phases.Foreign(report.Names(listening, report.Most)), fix))
+				port, textfile.Foreign(report.Names(listening, report.Most)), fix))
 		}
 		if len(diverting) > 0 {
 			findings = append(findings, phases.Finding{
 				Code: phases.PortDiverted,
 				What: fmt.Sprintf("these pods have the load balancer's port %d as a hostPort: %s",
-					port, phases.Foreign(report.Names(diverting, report.Most))),
+					port, textfile.Foreign(report.Names(diverting, report.Most))),
 				Why: "they get the API's connections while their control plane holds the virtual address",
 				Fix: nodeinfo.Words(fix),
 			})

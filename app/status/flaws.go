@@ -9,7 +9,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/port/cri"
@@ -48,7 +48,7 @@ func pinnedEtcd(ctx context.Context, api kube.API) []string {
 	if later == "" {
 		return nil
 	}
-	advice := "etcd.local.imageTag keeps etcd at " + phases.Foreign(tag) + ", behind " + later +
+	advice := "etcd.local.imageTag keeps etcd at " + textfile.Foreign(tag) + ", behind " + later +
 		"; apply the configuration without it, so that upgrades can move etcd"
 	if etcdstep.Minors(tag, later) > 0 {
 		advice += ", and then run on each control plane: " + etcdstep.Command

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
@@ -29,7 +30,7 @@ func guardCheck() check {
 			set := &appsv1.DaemonSet{ObjectMeta: inSystem(podnetwork.ObjectName)}
 			if api.Get(ctx, set) == nil && len(set.Spec.Template.Spec.Containers) > 0 {
 				pod.settings = vxlanguard.SettingsOf(&set.Spec.Template.Spec)
-				pod.version = phases.Foreign(podnetwork.VersionOf(set.Spec.Template.Spec.Containers[0].Image))
+				pod.version = textfile.Foreign(podnetwork.VersionOf(set.Spec.Template.Spec.Containers[0].Image))
 				pod.rangesChanged, _ = podnetwork.ServiceRangesChanged(ctx, api, &set.Spec.Template.Spec) // other checks name a failing API
 			}
 			return nil
@@ -87,7 +88,7 @@ func OpenTunnels(nodes map[string]nodeinfo.Guard) (advice []string) {
 			trying = append(trying, name)
 		}
 		for _, address := range g.Unheard {
-			unheard = append(unheard, phases.Foreign(address))
+			unheard = append(unheard, textfile.Foreign(address))
 		}
 	}
 	const isOpen = "any machine can send into flannel's tunnel on "

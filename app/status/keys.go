@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -49,7 +50,7 @@ func (k keyState) addTo(s *health.Status) {
 	s.Rotation = k.rotation
 	switch {
 	case k.err != nil:
-		s.Advice = s.Advice.And("it is not known whether keys are being rotated: " + phases.Foreign(k.err.Error()))
+		s.Advice = s.Advice.And("it is not known whether keys are being rotated: " + textfile.Foreign(k.err.Error()))
 	case k.rotation != nil:
 		stage, next := rotation.Describe(*k.rotation)
 		s.Advice = s.Advice.And(stage + " " + next)

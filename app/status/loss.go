@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/drift"
@@ -111,7 +112,7 @@ func (l *hostLoss) report(_ context.Context, s *health.Status) {
 	}
 	if l.podsErr != nil {
 		s.Advice = s.Advice.And("what the loss of a host costs is unknown, because the pods cannot be listed: " +
-			phases.Foreign(l.podsErr.Error()))
+			textfile.Foreign(l.podsErr.Error()))
 	}
 	if c := cmp.Or(l.cluster, &config.Cluster{}); failover.LevelOf(c) == failover.Kubelets {
 		s.Advice = s.Advice.And("a change of failover is only half done; to finish it, apply the configuration again")

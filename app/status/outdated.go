@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/health"
@@ -36,7 +37,7 @@ func outdatedPods(ctx context.Context, api kube.API, nodes []health.Node) []node
 func addOutdatedPods(s *health.Status, list []nodeinfo.OutdatedPods) {
 	s.OutdatedPods = list
 	for _, pods := range list {
-		what := "the pods of " + pods.DaemonSet + " are outdated on " + phases.Foreign(report.Names(pods.Nodes, report.Most))
+		what := "the pods of " + pods.DaemonSet + " are outdated on " + textfile.Foreign(report.Names(pods.Nodes, report.Most))
 		if !pods.Stalled {
 			s.Advice = s.Advice.And(what + "; Kubernetes is replacing them")
 			continue

@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/etcdmember"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/health"
@@ -70,7 +71,7 @@ func inSystem(name string) metav1.ObjectMeta {
 
 func finding(err error) phases.Finding {
 	x := app.Explain(err)
-	what := strings.TrimSuffix(x.What+": "+phases.Foreign(x.Why), ": ") // scripts read the cause from it
+	what := strings.TrimSuffix(x.What+": "+textfile.Foreign(x.Why), ": ") // scripts read the cause from it
 	return phases.Finding{Code: phases.ConfigUnusable, What: what, Fix: x.Fix}
 }
 

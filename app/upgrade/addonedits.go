@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/rollout"
@@ -33,7 +33,7 @@ func (x *session) keepAddonEdits(ctx context.Context, s *configuring, to target,
 	for _, object := range slices.Sorted(maps.Keys(edits)) {
 		for _, e := range edits[object] {
 			if e.Conflict {
-				x.notify(x.m.Warning("the configuration overrides a manual change of " + object + ": " + phases.Foreign(e.Field)))
+				x.notify(x.m.Warning("the configuration overrides a manual change of " + object + ": " + textfile.Foreign(e.Field)))
 			}
 		}
 	}

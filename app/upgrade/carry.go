@@ -14,6 +14,7 @@ import (
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/kubelet"
@@ -95,7 +96,7 @@ func (x *session) overwriteEdits(s *Upgrading) error {
 					fmt.Errorf("it is %s, and would become %s", e.Live, e.Next),
 					"to keep it: hactl diff --adopt "+name, "or correct ConfigMap kube-system/kubeadm-config")
 			}
-			x.notify(x.m.Warning("the configuration overrides a manual change of " + name + ": " + phases.Foreign(e.Field)))
+			x.notify(x.m.Warning("the configuration overrides a manual change of " + name + ": " + textfile.Foreign(e.Field)))
 		}
 	}
 	s.edits, s.addons.Bases, s.addons.Overwrite = nil, nil, true
@@ -122,7 +123,7 @@ func (s *Upgrading) keepKubeletText(ctx context.Context, live, merged []byte) er
 			if same {
 				s.edits[kubeletFile] = append(s.edits[kubeletFile], patch.Edit{Field: field})
 			} else {
-				s.unwritable = append(s.unwritable, phases.Foreign(field))
+				s.unwritable = append(s.unwritable, textfile.Foreign(field))
 			}
 		}
 	}

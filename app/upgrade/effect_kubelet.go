@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/templates/patch"
@@ -24,18 +25,18 @@ func (s *common) overriddenInKubelet(ctx context.Context, next []byte) ([]error,
 		return []error{phases.CodePreflight.Fault("the kubelet's new settings have no effect on this node",
 			errors.New("it does not read "+kubeletFile), "correct its flag --config: systemctl cat kubelet")}, nil
 	}
-	var faults []error
+	var problems []error
 	for _, c := range changes {
 		o, found := settings.Override(ctx, files, c.Field)
 		if !found || o.Is(c.Live) || c.Live == "" && (o.Is("0") || o.Is("false")) { // zero values are not written
 			continue
 		}
-		faults = append(faults, phases.CodePreflight.Fault(
-			"the kubelet's new "+phases.Foreign(c.Field)+" has no effect on this node",
-			fmt.Errorf("%s overrides it", phases.Foreign(o.Source)),
+		problems = append(problems, phases.CodePreflight.Fault(
+			"the kubelet's new "+textfile.Foreign(c.Field)+" has no effect on this node",
+			fmt.Errorf("%s overrides it", textfile.Foreign(o.Source)),
 			"remove it there, and restart the kubelet; to see where flags come from: systemctl cat kubelet"))
 	}
-	return faults, err
+	return problems, err
 }
 
 // kubeletFaults is overriddenInKubelet for what the tasks would write.
@@ -49,8 +50,8 @@ func (s *common) kubeletFaults(ctx context.Context) ([]error, error) {
 
 // warnOverridden is for a node that follows the cluster's configuration, and may differ from it
 // on purpose.
-func (x *session) warnOverridden(faults []error, err error) error {
-	for _, fault := range faults {
+func (x *session) warnOverridden(problems []error, err error) error {
+	for _, fault := range problems {
 		x.notify(x.m.Warning(fault.Error()))
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
@@ -73,7 +74,7 @@ func servesEndpoint(ctx context.Context, m *app.Machine, address netip.AddrPort,
 			err = c.Leaf.VerifyHostname(name)
 		}
 		if err != nil {
-			return false, phases.Foreign(err.Error()), nil
+			return false, textfile.Foreign(err.Error()), nil
 		}
 		return true, "", nil
 	}

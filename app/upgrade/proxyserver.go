@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // keepProxyServer makes a change of the configuration keep a server that someone else has given
@@ -17,7 +17,7 @@ func (x *session) keepProxyServer(ctx context.Context, s *configuring, change *r
 	before.Cluster = *change.from
 	s.addons.OwnServers = append([]string{change.server, "https://" + before.Endpoint().String(), "https://" + s.config.Endpoint().String()}, earlier...)
 	server, _, err := s.addons.ForeignServer(ctx)
-	server = phases.Foreign(server)
+	server = textfile.Foreign(server)
 	switch {
 	case server == "":
 	case change.to.APIBalancer == config.LocalBalancer && change.from.APIBalancer != config.LocalBalancer:

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -124,12 +125,12 @@ func (t *Task) migrate(ctx context.Context, cm *corev1.ConfigMap, from, to strin
 		t.tellCorefile(ctx, corefileKept)
 		return nil
 	}
-	previous, versions := cm.Data[templates.CorefileKey], phases.Foreign(fmt.Sprintf("from CoreDNS %.40s to %.40s", cmp.Or(from, "without a tag"), to))
+	previous, versions := cm.Data[templates.CorefileKey], textfile.Foreign(fmt.Sprintf("from CoreDNS %.40s to %.40s", cmp.Or(from, "without a tag"), to))
 	migrated, err := migrateCorefile(previous, from, to)
 	switch {
 	case err != nil:
 		t.tellCorefile(ctx, fmt.Sprintf("%s is not migrated %s, and stays as it is: %s; "+
-			"compare it with the release notes of CoreDNS", theCorefile, versions, phases.Foreign(err.Error())))
+			"compare it with the release notes of CoreDNS", theCorefile, versions, textfile.Foreign(err.Error())))
 	case migrated == previous:
 		t.tellCorefile(ctx, theCorefile+" is not the one that hactl writes, and is kept; it needs no migration "+versions)
 	default:

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/nodedns"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -148,9 +149,9 @@ func (n *nodeDNS) findCollisions(ctx context.Context, api kube.API) error {
 func (n *nodeDNS) otherOwner(c *config.Cluster) string {
 	switch {
 	case n.deployment != nil && installer(n.deployment) != "":
-		return "CoreDNS belongs to " + phases.Foreign(installer(n.deployment))
+		return "CoreDNS belongs to " + textfile.Foreign(installer(n.deployment))
 	case n.service != nil && installer(n.service) != "":
-		return "the Service " + dnsService + " belongs to " + phases.Foreign(installer(n.service))
+		return "the Service " + dnsService + " belongs to " + textfile.Foreign(installer(n.service))
 	case c.DNS.Disabled, n.deployment == nil, n.service == nil:
 		return "the cluster does not run hactl's CoreDNS"
 	}

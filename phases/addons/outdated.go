@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/podparts"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/daemonset"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -35,7 +36,7 @@ func (t *Task) rollPastBadNodes(ctx context.Context) error {
 			Check: func(ctx context.Context) (bool, string, error) {
 				r, err := roller.Advance(ctx)
 				if err != nil {
-					return false, phases.Foreign(err.Error()), nil
+					return false, textfile.Foreign(err.Error()), nil
 				}
 				hasBegun = hasBegun || r.Stalled
 				progress.Set(fmt.Sprintf("%d are outdated", len(r.Outdated)))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/roster"
 )
@@ -24,7 +24,7 @@ func LeaveForeign(ctx context.Context, api kube.API, cluster *config.Cluster) (m
 		case w == nil:
 			*disabled, reasons[name] = true, "the cluster does not run it"
 		case installer(w) != "":
-			*disabled, reasons[name] = true, "it belongs to "+phases.Foreign(installer(w))
+			*disabled, reasons[name] = true, "it belongs to "+textfile.Foreign(installer(w))
 		}
 	}
 	return reasons, nil

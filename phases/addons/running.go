@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/nodedns"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -167,7 +168,7 @@ func podState(pods []corev1.Pod) string {
 		}
 		for _, c := range pod.Status.ContainerStatuses {
 			if w := c.State.Waiting; w != nil {
-				return phases.Foreign(pod.Name + ": " + w.Reason + " " + w.Message)
+				return textfile.Foreign(pod.Name + ": " + w.Reason + " " + w.Message)
 			}
 		}
 	}

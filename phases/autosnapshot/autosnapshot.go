@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -122,7 +123,7 @@ func DisablePhase() phases.Phase[Setup] {
 			if s.API != nil {
 				leave := func(all Record) { all.forget(append(removedNodes(ctx, s.API, s.Node, all), s.Node)) }
 				if err := change(ctx, s.API, s.Now(), leave); err != nil {
-					phases.Warn(ctx, "hactl status will complain that this node saves no snapshots: "+phases.Foreign(err.Error()))
+					phases.Warn(ctx, "hactl status will complain that this node saves no snapshots: "+textfile.Foreign(err.Error()))
 				}
 			}
 			if err := units.RemoveMetrics(ctx, s.Host, serviceFile, metricsFile); err != nil {

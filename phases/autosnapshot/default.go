@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/unasked"
@@ -46,7 +47,7 @@ func (s *Setup) register(ctx context.Context) {
 		all[s.Node] = own
 	})
 	if err != nil {
-		phases.Warn(ctx, "the first run of the timer records it in the cluster: "+phases.Foreign(err.Error()))
+		phases.Warn(ctx, "the first run of the timer records it in the cluster: "+textfile.Foreign(err.Error()))
 	}
 }
 
@@ -69,7 +70,7 @@ func FollowPhase() phases.Phase[Setup] {
 func (s *Setup) follow(ctx context.Context) bool {
 	record, isNew, err := s.clusterRecord(ctx)
 	if err != nil {
-		phases.Warn(ctx, "this host saves no snapshots, because it cannot tell whether the others do: "+phases.Foreign(err.Error()))
+		phases.Warn(ctx, "this host saves no snapshots, because it cannot tell whether the others do: "+textfile.Foreign(err.Error()))
 		return false
 	}
 	if isNew {

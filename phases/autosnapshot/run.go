@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -187,7 +188,7 @@ func RunPhases() []phases.Phase[Run] {
 			record, now := Record{}, r.Now()
 			if r.API != nil {
 				if record, err = ReadRecord(ctx, r.API); err != nil {
-					phases.Warn(ctx, "this node does not wait for others: "+phases.Foreign(err.Error()))
+					phases.Warn(ctx, "this node does not wait for others: "+textfile.Foreign(err.Error()))
 				}
 			}
 			r.gone = removedNodes(ctx, r.API, r.Node, record)
@@ -246,10 +247,10 @@ func RunPhases() []phases.Phase[Run] {
 					return context.Cause(ctx)
 				}
 				if err != nil {
-					phases.Warn(ctx, "no restore is rehearsed: "+phases.Foreign(err.Error()))
+					phases.Warn(ctx, "no restore is rehearsed: "+textfile.Foreign(err.Error()))
 					return nil
 				}
-				r.Own.Verified, r.Own.Problem = r.Now().UTC(), phases.Foreign(problem)
+				r.Own.Verified, r.Own.Problem = r.Now().UTC(), textfile.Foreign(problem)
 				if problem == "" {
 					r.Own.Proven = path.Base(r.Own.Name)
 				}
@@ -269,7 +270,7 @@ func RunPhases() []phases.Phase[Run] {
 					all.forget(r.gone)
 					all[r.Node] = r.Own
 				}); err != nil {
-					phases.Warn(ctx, "the next run records the snapshot: "+phases.Foreign(err.Error()))
+					phases.Warn(ctx, "the next run records the snapshot: "+textfile.Foreign(err.Error()))
 				}
 				return nil
 			},

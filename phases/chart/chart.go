@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -118,7 +119,7 @@ func repair(ctx context.Context, t *Task) error {
 	own := r.Own || r.Status == "pending-rollback" && r.ID != ""
 	if !own && t.Now().Sub(latest.CreationTimestamp.Time) < abandoned {
 		return phases.CodeUnsafe.Fault("another tool is changing the release "+t.Name,
-			errors.New("its status is "+phases.Foreign(r.Status))).With(
+			errors.New("its status is "+textfile.Foreign(r.Status))).With(
 			nodeinfo.Say("wait for it; if that tool is to keep the release, set handOver: true"),
 			nodeinfo.AnyControlPlane.Run("if it was killed", "kubectl delete secret --namespace "+t.Namespace+" "+latest.Name))
 	}

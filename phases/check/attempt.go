@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/contact"
 )
@@ -80,10 +81,10 @@ func (a attempt) once(ctx context.Context, limit time.Duration) Path {
 	defer cancel()
 	err := a.try(ctx)
 	if skipped, is := errors.AsType[*notTried](err); is {
-		return a.with(skipped.state, phases.Foreign(skipped.why))
+		return a.with(skipped.state, textfile.Foreign(skipped.why))
 	}
 	if err != nil {
-		return a.with(Broken, phases.Foreign(err.Error()))
+		return a.with(Broken, textfile.Foreign(err.Error()))
 	}
 	return a.with(Works, "")
 }

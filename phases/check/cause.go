@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Cause is a setting or a failure that can break paths. It counts only where one is broken.
@@ -83,15 +83,15 @@ func (c Cause) explains() bool { return !c.Vague && !c.Symptom }
 
 // reportedBy returns a cause as far as a node is believed: it is short, and its one command is for that node.
 func (c Cause) reportedBy(node string) Cause {
-	c.Node, c.What = node, phases.Foreign(c.What)
+	c.Node, c.What = node, textfile.Foreign(c.What)
 	if len(c.Fix) == 0 {
 		return c
 	}
 	a := c.Fix[0]
-	if a.Command != phases.Foreign(a.Command) { // a part of a command is another command
-		return c.with(nodeinfo.Say(phases.Foreign(c.Fix.String())))
+	if a.Command != textfile.Foreign(a.Command) { // a part of a command is another command
+		return c.with(nodeinfo.Say(textfile.Foreign(c.Fix.String())))
 	}
-	return c.with(nodeinfo.Action{Text: phases.Foreign(a.Text), Command: a.Command, After: phases.Foreign(a.After), Looks: a.Looks})
+	return c.with(nodeinfo.Action{Text: textfile.Foreign(a.Text), Command: a.Command, After: textfile.Foreign(a.After), Looks: a.Looks})
 }
 
 // fixesOf returns the fixes of the first of some equal causes, for the nodes that agree with it.

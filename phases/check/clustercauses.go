@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/proxyenv"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -127,7 +127,7 @@ func (c *survey) nodeCauses() (causes []Cause) {
 			if len(same) > 1 && address(n) != "" {
 				causes = append(causes, Cause{
 					Node: n.Name, Breaks: append(podTraffic(), Kubelet),
-					What: fmt.Sprintf("%d nodes have the address %s", len(same), phases.Foreign(address(n))),
+					What: fmt.Sprintf("%d nodes have the address %s", len(same), textfile.Foreign(address(n))),
 					Fix:  say("give each kubelet the address at which the others reach it: --node-ip in /var/lib/kubelet/kubeadm-flags.env"),
 				})
 			}
@@ -135,7 +135,7 @@ func (c *survey) nodeCauses() (causes []Cause) {
 				if bad := (condition.Type == corev1.NodeReady) != (condition.Status == corev1.ConditionTrue); bad {
 					causes = append(causes, Cause{
 						Node: n.Name, Breaks: []Kind{PodStart, Scheduling}, Symptom: true,
-						What: phases.Foreign(fmt.Sprintf("%s is %s: %s", condition.Type, condition.Status, condition.Message)),
+						What: textfile.Foreign(fmt.Sprintf("%s is %s: %s", condition.Type, condition.Status, condition.Message)),
 					}.with(nodeinfo.Here.Look("see what its kubelet says", kubeletLog)))
 					break
 				}
@@ -166,7 +166,7 @@ func (s *starter) proxyCauses(ctx context.Context) (causes []Cause) {
 		if i := slices.IndexFunc(targets, func(to string) bool { proxy = proxyenv.For(environ, to); return proxy != nil }); i >= 0 {
 			causes = append(causes, Cause{
 				Node: p.Spec.NodeName, Breaks: []Kind{Kubelet, APIToPod},
-				What: phases.Foreign("its API server reaches " + targets[i] + " through the proxy " + proxy.Host),
+				What: textfile.Foreign("its API server reaches " + targets[i] + " through the proxy " + proxy.Host),
 				Fix:  say("add the networks of the nodes, pods and Services to no_proxy in /etc/kubernetes/manifests/kube-apiserver.yaml"),
 			})
 		}

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -42,8 +43,8 @@ func FailingComponents(ctx context.Context, api kube.API, now time.Time) (s Sign
 		switch trouble := componentTrouble(p, lastUpheaval(p, pods, nodes), now); {
 		case trouble != "":
 			s.Findings = append(s.Findings, phases.Finding{
-				Code: phases.ComponentFailing, Node: p.Spec.NodeName, Thing: phases.Foreign(p.Labels["component"]),
-				What: "the pod " + p.Name + " " + trouble, Why: phases.Foreign(lastWarning(ctx, api, &p, "")),
+				Code: phases.ComponentFailing, Node: p.Spec.NodeName, Thing: textfile.Foreign(p.Labels["component"]),
+				What: "the pod " + p.Name + " " + trouble, Why: textfile.Foreign(lastWarning(ctx, api, &p, "")),
 			}.With(nodeinfo.AnyControlPlane.Look("see its probes and events", "kubectl -n "+p.Namespace+" describe pod "+p.Name)))
 		case !ready(p):
 			s.Starting = append(s.Starting, p.Name)
@@ -60,7 +61,7 @@ func componentTrouble(p corev1.Pod, upheaval, now time.Time) string {
 	for _, c := range p.Status.ContainerStatuses {
 		if last := c.LastTerminationState.Terminated; c.RestartCount >= manyRestarts && endedEarly(last, upheaval, now) {
 			return fmt.Sprintf("keeps restarting: %d times so far, last with exit code %d (%s)",
-				c.RestartCount, last.ExitCode, phases.Foreign(last.Reason))
+				c.RestartCount, last.ExitCode, textfile.Foreign(last.Reason))
 		}
 	}
 	if keepsFailing(p, now) {

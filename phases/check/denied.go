@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/hactl/hactl/internal/podparts"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/network"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
@@ -70,7 +70,7 @@ func (s *starter) createPolicies(ctx context.Context) {
 	}
 	for _, policy := range s.Setup.policies(s.owner) {
 		if err := s.create(ctx, policy); err != nil {
-			s.saw(Path{Kind: Policy}.with(Unchecked, phases.Foreign(err.Error())))
+			s.saw(Path{Kind: Policy}.with(Unchecked, textfile.Foreign(err.Error())))
 			return
 		}
 	}

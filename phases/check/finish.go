@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -28,7 +29,7 @@ func finish(ctx context.Context, t *Task) error {
 		return phases.CodeUsage.Fault(fmt.Sprintf("%q is not the ID of a check", t.Setup.ID), nil, "use the one that hactl check start has printed")
 	}
 	if err := t.remove(ctx); err != nil {
-		phases.Warn(ctx, "could not remove all test objects, which Kubernetes will do in a few minutes: "+phases.Foreign(err.Error()))
+		phases.Warn(ctx, "could not remove all test objects, which Kubernetes will do in a few minutes: "+textfile.Foreign(err.Error()))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -89,7 +90,7 @@ func Judge(s Setup, seen map[string]Observation) *Result {
 	}
 	for node, o := range seen {
 		for _, p := range o.Paths[:min(len(o.Paths), mostPaths)] {
-			if p.From, p.Detail = node, phases.Foreign(p.Detail); known[p.To] && p.Kind.rank() >= 0 && p.State.rank() >= 0 {
+			if p.From, p.Detail = node, textfile.Foreign(p.Detail); known[p.To] && p.Kind.rank() >= 0 && p.State.rank() >= 0 {
 				paths = append(paths, p)
 			}
 		}
@@ -315,7 +316,7 @@ func (r *Result) problem(paths []Path, suspects, others []string) Problem {
 			if p.Restart == nil {
 				p.Restart = map[string]string{}
 			}
-			p.Restart[c.Node] = phases.Foreign(c.Restart)
+			p.Restart[c.Node] = textfile.Foreign(c.Restart)
 		}
 	}
 	groups := groupBy(causes, func(c Cause) string { return c.What })

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -81,7 +82,7 @@ func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limi
 
 func unreached(why string, nodes ...string) phases.Finding {
 	return phases.Finding{
-		Code: phases.KubeletDown, Node: onlyNode(nodes), Why: phases.Foreign(why),
+		Code: phases.KubeletDown, Node: onlyNode(nodes), Why: textfile.Foreign(why),
 		What: "the API server does not reach the kubelet of " + listNodes(nodes) + ", so logs and exec fail there",
 	}
 }

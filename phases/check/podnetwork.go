@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -55,7 +55,7 @@ func (p *prober) cniCauses(ctx context.Context) []Cause {
 	}
 	return []Cause{{
 		Node: p.Node, Breaks: append(podTraffic(), PodStart), Vague: p.pod != nil,
-		What: phases.Foreign(fmt.Sprintf("its runtime uses %s/%s, which comes before %s", cniDir, names[0], strings.Join(names[1:], ", "))),
+		What: textfile.Foreign(fmt.Sprintf("its runtime uses %s/%s, which comes before %s", cniDir, names[0], strings.Join(names[1:], ", "))),
 		Fix:  say("if that file is left from another pod network, remove it, and reboot"),
 	}}
 }

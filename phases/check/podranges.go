@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -51,7 +52,7 @@ func (m missingRanges) explains(p corev1.Pod) bool {
 
 // finding must have at least one pod.
 func (m missingRanges) finding() phases.Finding {
-	f := aboutApp(m.pods, phases.Foreign(appOf(m.pods[0]))+" needs a pod range on each Node, and there is none on "+nodesOf(m.pods), "")
+	f := aboutApp(m.pods, textfile.Foreign(appOf(m.pods[0]))+" needs a pod range on each Node, and there is none on "+nodesOf(m.pods), "")
 	f.Node = "" // no damage of that node explains it
 	if m.othersHaveOne {
 		f.Why = "other Nodes have one, so networking.podSubnet is used up, or no controller manager is active"
@@ -72,7 +73,7 @@ func (m missingRanges) fix() nodeinfo.Action {
 
 func (m missingRanges) causes() (list []Cause) {
 	for _, p := range m.pods {
-		what := "its Node has no pod range, which " + phases.Foreign(appOf(p)) + " needs"
+		what := "its Node has no pod range, which " + textfile.Foreign(appOf(p)) + " needs"
 		list = append(list, Cause{Node: p.Spec.NodeName, Breaks: append(podTraffic(), PodStart, Scheduling), What: what}.with(m.fix()))
 	}
 	return list

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -140,7 +140,7 @@ func namePolicies(policies []vendorPolicy, certainty selection, namespace string
 			names = append(names, p.kind+" "+strings.TrimPrefix(p.Metadata.Namespace+"/"+p.Metadata.Name, "/"))
 		}
 	}
-	return phases.Foreign(report.Names(names, report.Most))
+	return textfile.Foreign(report.Names(names, report.Most))
 }
 
 // vendorPolicyCauses is policyCauses for vendorKinds. A policy that only may apply excuses no

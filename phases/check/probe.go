@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/network"
 	"github.com/hactl/hactl/phases/shared/contact"
@@ -35,7 +35,7 @@ func probe(ctx context.Context, t *Task) error {
 	if own := t.Setup.podOn(t.Node); own != nil {
 		if err := p.enter(ctx, own); err != nil {
 			for _, kind := range []Kind{PodToPod, Service, PodToAPI, DNS} {
-				t.Seen.Paths = append(t.Seen.Paths, Unprobed(kind, t.Node, "enter the test pod: "+phases.Foreign(err.Error())))
+				t.Seen.Paths = append(t.Seen.Paths, Unprobed(kind, t.Node, "enter the test pod: "+textfile.Foreign(err.Error())))
 			}
 		} else {
 			attempts = slices.Concat(attempts, p.toPods(), p.toServices(), p.toDenied())

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -74,9 +74,9 @@ func (s *starter) awaitRemoteProbes(ctx context.Context) (paths []Path) {
 			case passed[probeOn{target.Node, p.container}]:
 				path = path.with(Works, "")
 			case containerOf(pod, p.container).State.Running == nil:
-				path = path.with(Prevented, phases.Foreign(fmt.Sprint("the kubelet has not tried it: ", err)))
+				path = path.with(Prevented, textfile.Foreign(fmt.Sprint("the kubelet has not tried it: ", err)))
 			default:
-				path = path.with(Broken, phases.Foreign("the kubelet's connection to "+p.address+" fails: "+
+				path = path.with(Broken, textfile.Foreign("the kubelet's connection to "+p.address+" fails: "+
 					afterColon(lastWarning(ctx, s.API, &pod, p.container), p.address+": ")))
 			}
 			paths = append(paths, path)

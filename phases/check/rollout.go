@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -51,7 +52,7 @@ func awaitRollout(ctx context.Context, t *Task) error {
 		Check: func(ctx context.Context) (bool, string, error) {
 			now, err := t.readRollout(ctx)
 			if err != nil {
-				return false, phases.Foreign(err.Error()), nil
+				return false, textfile.Foreign(err.Error()), nil
 			}
 			begun := now.pending != "" || last.sets != nil && now.generations() != last.generations()
 			last = now
@@ -159,7 +160,7 @@ func (t *Task) rolloutFault(ctx context.Context, r rollout, timeout error) error
 			nodeinfo.AnyControlPlane.Look("see the log of the network's operator, and", "kubectl events --all-namespaces --types Warning"))
 	} else {
 		// The event about an image would quote a value of the chart.
-		reason := cmp.Or(failure(stuck[0]), phases.Foreign(lastWarning(ctx, t.API, &stuck[0], "")), "not ready")
+		reason := cmp.Or(failure(stuck[0]), textfile.Foreign(lastWarning(ctx, t.API, &stuck[0], "")), "not ready")
 		fault.Why = fmt.Errorf("%w\nits pod does not work on %s: %s", fault.Why, nodesOf(stuck), reason)
 		fault.Fixes = nodeinfo.Offer(logCommand(stuck[0]))
 	}

@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
@@ -76,7 +76,7 @@ func whyUnscheduled(p corev1.Pod) error {
 	}
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Message != "" {
-			return errors.New(phases.Foreign(c.Message))
+			return errors.New(textfile.Foreign(c.Message))
 		}
 	}
 	return errors.New("the scheduler does not take up the pod")

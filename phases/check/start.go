@@ -17,7 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/extension"
@@ -142,9 +142,9 @@ func webhookCauses(paths []Path) (causes []Cause) {
 func refusal(p Path, err error) Path {
 	var status apierrors.APIStatus
 	if errors.As(err, &status) && status.Status().Code/100 == 4 {
-		return p.with(Prevented, phases.Foreign(cmp.Or(afterColon(status.Status().Message, "forbidden: "), err.Error())))
+		return p.with(Prevented, textfile.Foreign(cmp.Or(afterColon(status.Status().Message, "forbidden: "), err.Error())))
 	}
-	return p.with(Broken, phases.Foreign(err.Error()))
+	return p.with(Broken, textfile.Foreign(err.Error()))
 }
 
 // afterColon drops the name of the object from a message, so that those of many are equal.
@@ -302,9 +302,9 @@ func (s *starter) notePods(ctx context.Context, nodes []string, pods map[string]
 			s.Setup.Pods = append(s.Setup.Pods, Target{Node: node, Pod: pod.Name, Addresses: podAddresses(pod)})
 			s.saw(path.with(Works, ""))
 		case lacksImage(pod):
-			s.saw(path.with(Prevented, "the node cannot get the image "+phases.Foreign(pod.Spec.Containers[0].Image)))
+			s.saw(path.with(Prevented, "the node cannot get the image "+textfile.Foreign(pod.Spec.Containers[0].Image)))
 		default:
-			s.saw(path.with(Broken, phases.Foreign(s.whyNotRunning(ctx, pod))))
+			s.saw(path.with(Broken, textfile.Foreign(s.whyNotRunning(ctx, pod))))
 		}
 	}
 }

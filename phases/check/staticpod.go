@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -140,7 +141,7 @@ func (t *Task) kubeletError(ctx context.Context, pod string) string {
 	log, _ := t.Host.Probe(ctx, "journalctl", "--unit", "kubelet", "--lines", "300", "--output", "cat", "--no-pager")
 	for _, line := range slices.Backward(strings.Split(string(log), "\n")) {
 		if _, why, found := strings.Cut(line, ` err="`); found && strings.Contains(line, pod) {
-			return phases.Foreign(lastCause(strings.ReplaceAll(why, `\`, "")))
+			return textfile.Foreign(lastCause(strings.ReplaceAll(why, `\`, "")))
 		}
 	}
 	return ""

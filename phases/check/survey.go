@@ -18,6 +18,7 @@ import (
 	bootstrap "k8s.io/cluster-bootstrap/token/api"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -121,7 +122,7 @@ func (s *starter) chooseNodes() (chosen []corev1.Node, _ error) {
 		s.Setup.Nodes = append(s.Setup.Nodes, n.Name)
 		switch path := (Path{Kind: PodStart, From: n.Name}); {
 		case !isLinux(n):
-			s.saw(path.with(Unchecked, "the node runs "+phases.Foreign(operatingSystem(n))+", not Linux"))
+			s.saw(path.with(Unchecked, "the node runs "+textfile.Foreign(operatingSystem(n))+", not Linux"))
 		case isOff(n):
 			s.saw(path.with(Broken, "the node is off, or its kubelet does not reach the API"))
 		default:
@@ -178,7 +179,7 @@ func closedToPods(n corev1.Node) string {
 	}
 	for _, taint := range n.Spec.Taints {
 		if taint.Effect != corev1.TaintEffectPreferNoSchedule && taint.Key != controlPlaneRole && taint.Key != corev1.TaintNodeNotReady {
-			return "taint " + phases.Foreign(taint.ToString())
+			return "taint " + textfile.Foreign(taint.ToString())
 		}
 	}
 	return ""

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -52,7 +53,7 @@ func failure(p corev1.Pod) string {
 		waiting, ended := c.State.Waiting, c.State.Terminated
 		switch {
 		case waiting != nil && (strings.Contains(waiting.Reason, "BackOff") || strings.Contains(waiting.Reason, "Err")):
-			return phases.Foreign(waiting.Reason)
+			return textfile.Foreign(waiting.Reason)
 		case ended != nil && ended.ExitCode != 0 && c.RestartCount > 1 && !lacksSandbox:
 			return "CrashLoopBackOff"
 		}
@@ -177,7 +178,7 @@ func stuckAgents(ctx context.Context, api kube.API, agents []corev1.Pod, now tim
 		warnings := events(ctx, api, "/api/v1/namespaces/"+p.Namespace+"/events", "reason=FailedMount,involvedObject.name="+p.Name)
 		if len(warnings) > 0 && lacksSandbox(p) {
 			what := fmt.Sprintf("the pods of %s do not start on %s", appOf(p), nodesOf(pods))
-			findings = append(findings, aboutApp(pods, what, p.Name+": "+phases.Foreign(warnings[0].Message)).With(
+			findings = append(findings, aboutApp(pods, what, p.Name+": "+textfile.Foreign(warnings[0].Message)).With(
 				nodeinfo.AnyControlPlane.Look("see the events", "kubectl -n "+p.Namespace+" describe pod "+p.Name)))
 		}
 	}
@@ -217,7 +218,7 @@ func withoutSandbox(ctx context.Context, api kube.API, now time.Time) []phases.F
 	if len(stuck) == 0 {
 		return nil
 	}
-	return []phases.Finding{aboutSandboxes(stuck, phases.Foreign(why)).With(
+	return []phases.Finding{aboutSandboxes(stuck, textfile.Foreign(why)).With(
 		nodeinfo.AnyControlPlane.Look("see the events", "kubectl -n "+stuck[0].Namespace+" describe pod "+stuck[0].Name),
 		nodeinfo.Here.Look("look for the cause", "hactl check"))}
 }

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -29,7 +30,7 @@ func lastinglyUnready(ctx context.Context, api kube.API, pods []corev1.Pod, now 
 		}
 		p := unready[0]
 		what := fmt.Sprintf("the pods of %s stay unready on %s", appOf(p), nodesOf(unready))
-		f := aboutApp(unready, what, phases.Foreign(lastWarning(ctx, api, &p, "")))
+		f := aboutApp(unready, what, textfile.Foreign(lastWarning(ctx, api, &p, "")))
 		if p.Spec.NodeName == "" {
 			f.What = fmt.Sprintf("no pod of %s is ready, and no node takes one", appOf(p))
 		}

@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -55,7 +56,7 @@ func MatchRunning(ctx context.Context, api kube.API, node string, own []*corev1.
 			same := func(p corev1.Pod) bool { return setting(&p, flag, flags[flag]) == want }
 			if len(running) > 0 && !slices.ContainsFunc(running, same) {
 				differences = append(differences, fmt.Sprintf("%s --%s: %s here, %s on %s", pod.Name, flag, cmp.Or(want, "not set"),
-					cmp.Or(phases.Foreign(setting(&running[0], flag, flags[flag])), "not set"), running[0].Spec.NodeName))
+					cmp.Or(textfile.Foreign(setting(&running[0], flag, flags[flag])), "not set"), running[0].Spec.NodeName))
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
@@ -273,7 +273,7 @@ func LeftAlone(ctx context.Context, t *Task) ([]Left, error) {
 		list = append(list, Left{"/etc/cni/net.d", "the pod network's settings; its interfaces and /var/lib/cni stay too"})
 	}
 	for _, name := range cnifiles.List(ctx, t.Host) {
-		list = append(list, Left{path.Join(cnifiles.Dir, phases.Foreign(name)), "before this machine gets another pod network, remove it, and reboot"})
+		list = append(list, Left{path.Join(cnifiles.Dir, textfile.Foreign(name)), "before this machine gets another pod network, remove it, and reboot"})
 	}
 	if nodefiles.Any(ctx, t.Host, atrest.SavedDir) {
 		list = append(list, Left{atrest.SavedDir, "copies of the keys for encryption at rest; delete them once no data or backup needs them"})

@@ -18,7 +18,7 @@ import (
 	bootstrap "k8s.io/cluster-bootstrap/token/api"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 const (
@@ -138,12 +138,12 @@ func (t *Task) fetch(ctx context.Context, p place) (*answer, error) {
 func statusOf(resp *http.Response, body []byte) error {
 	var status metav1.Status
 	if json.Unmarshal(body, &status) == nil && status.Kind == "Status" {
-		status.Message = phases.Foreign(status.Message)
+		status.Message = textfile.Foreign(status.Message)
 		return &apierrors.StatusError{ErrStatus: status}
 	}
 	if resp.StatusCode >= http.StatusInternalServerError {
 		// A load balancer without a healthy server answers by itself.
-		return apierrors.NewServiceUnavailable(phases.Foreign(resp.Status))
+		return apierrors.NewServiceUnavailable(textfile.Foreign(resp.Status))
 	}
-	return fmt.Errorf("%w: it answers %s", errNotAPI, phases.Foreign(resp.Status))
+	return fmt.Errorf("%w: it answers %s", errNotAPI, textfile.Foreign(resp.Status))
 }

@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/atrest"
@@ -95,7 +96,7 @@ func (t *Task) checkUnlisted(ctx context.Context) error {
 	for _, s := range t.servers {
 		addresses = slices.DeleteFunc(addresses, func(a string) bool { return a == etcd.HostOf(s.URL) })
 	}
-	return phases.CodeUnsafe.Fault("the API server at "+phases.Foreign(strings.Join(addresses, ", "))+" would not get the keys",
+	return phases.CodeUnsafe.Fault("the API server at "+textfile.Foreign(strings.Join(addresses, ", "))+" would not get the keys",
 		errors.New("it uses the datastore, but has no Node with the control-plane label"),
 		"finish its join, label its Node, or reset it; then run the same command again")
 }

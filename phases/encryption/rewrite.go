@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -60,7 +61,7 @@ func rewriteSecrets(ctx context.Context, t *Task) error {
 			return err
 		}
 		if pass == passes {
-			return phases.CodeFailed.Fault("these Secrets could not be rewritten: "+phases.Foreign(report.Names(stale.names, report.Most)),
+			return phases.CodeFailed.Fault("these Secrets could not be rewritten: "+textfile.Foreign(report.Names(stale.names, report.Most)),
 				refusal, "let admission webhooks and policies accept their update, or delete them; then run the same command again")
 		}
 		if refusal, err = t.rewriteInBatches(ctx, stale); err != nil {
@@ -108,7 +109,7 @@ func rewriteAll(ctx context.Context, api kube.API, stale staleSecrets) error {
 // been deleted meanwhile, the error does not count, because the next pass does not find it.
 func rewrite(ctx context.Context, api kube.API, title string) error {
 	namespace, name, _ := strings.Cut(title, "/")
-	return kube.Retry(ctx, api, wait.Outage, "Secret "+phases.Foreign(title), func(ctx context.Context) error {
+	return kube.Retry(ctx, api, wait.Outage, "Secret "+textfile.Foreign(title), func(ctx context.Context) error {
 		err := kube.Touch(ctx, api, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
 		switch {
 		case err == nil, apierrors.IsConflict(err): // the other writer has used the new key

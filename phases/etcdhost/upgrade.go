@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
@@ -225,7 +226,7 @@ func (u *Upgrade) runs(ctx context.Context, version string) error {
 		case r.Members[i].Err != nil:
 			return r.Members[i].Err
 		case release.Compare(r.Members[i].Version, version) != 0:
-			return fmt.Errorf("the member runs %s", phases.Foreign(r.Members[i].Version))
+			return fmt.Errorf("the member runs %s", textfile.Foreign(r.Members[i].Version))
 		}
 		return nil
 	})

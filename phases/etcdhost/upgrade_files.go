@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -97,7 +98,7 @@ func (u *Upgrade) command(from, to string) ([]string, error) {
 	}
 	for _, word := range words {
 		if strings.HasPrefix(word, "--experimental-") && !release.Etcd(to).HasExperimentalFlags() {
-			return nil, phases.CodePreflight.Fault("etcd "+to+" would not start with "+phases.Foreign(word), nil, "replace or remove it in "+u.file()+", "+sameAgain)
+			return nil, phases.CodePreflight.Fault("etcd "+to+" would not start with "+textfile.Foreign(word), nil, "replace or remove it in "+u.file()+", "+sameAgain)
 		}
 	}
 	return sortedByFlag(words), nil

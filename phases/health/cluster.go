@@ -15,7 +15,7 @@ import (
 	bootstrap "k8s.io/cluster-bootstrap/token/api"
 
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -129,7 +129,7 @@ func shown(n *corev1.Node) Node {
 	}
 	for _, c := range n.Status.Conditions {
 		if c.Type == corev1.NodeNetworkUnavailable && c.Status == corev1.ConditionTrue {
-			s.NoNetwork = phases.Foreign(cmp.Or(c.Message, c.Reason, string(c.Type)))
+			s.NoNetwork = textfile.Foreign(cmp.Or(c.Message, c.Reason, string(c.Type)))
 		}
 		if c.Type != corev1.NodeReady {
 			continue

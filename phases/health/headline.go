@@ -7,7 +7,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -50,7 +50,7 @@ func (r *Status) printAPI(p *report.Printer, indent string) {
 // describeAPI says what clients of the endpoint find, and which hosts they cannot do without.
 func (r *Status) describeAPI() string {
 	probed := r.probedEndpoint()
-	endpoint := phases.Foreign(fmt.Sprintf("%s (%s)", bare(probed.URL), probed.State))
+	endpoint := textfile.Foreign(fmt.Sprintf("%s (%s)", bare(probed.URL), probed.State))
 	var needed []string
 	for _, n := range r.Needed {
 		needed = append(needed, n.Host)
@@ -86,10 +86,10 @@ func (r *Status) printHeldPods(p *report.Printer) {
 	slices.SortStableFunc(withPods, func(a, b nodeinfo.DownHost) int { return cmp.Compare(len(b.Held), len(a.Held)) })
 	for _, d := range withPods[:min(len(withPods), mostNamed)] {
 		if len(d.Unmanaged) > 0 {
-			p.Line("  Nothing will replace these pods of %s: %s.", d.Host, phases.Foreign(report.Names(d.Unmanaged, mostAlike)))
+			p.Line("  Nothing will replace these pods of %s: %s.", d.Host, textfile.Foreign(report.Names(d.Unmanaged, mostAlike)))
 		}
 		if len(d.Held) > 0 {
-			p.Line("  These pods will not leave %s by themselves: %s.", d.Host, phases.Foreign(report.Names(d.Held, mostAlike)))
+			p.Line("  These pods will not leave %s by themselves: %s.", d.Host, textfile.Foreign(report.Names(d.Held, mostAlike)))
 		}
 		for _, fix := range d.Fix.Texts() {
 			p.Line("    fix  %s", fix)

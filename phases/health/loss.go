@@ -6,7 +6,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -94,7 +94,7 @@ func describeLoss(l nodeinfo.HostLoss) string {
 		map[nodeinfo.Impact]string{nodeinfo.Outage: "DNS stops", nodeinfo.Impaired: "some DNS lookups fail for about a minute"}[l.DNS],
 	}
 	if len(l.Workloads) > 0 {
-		parts = append(parts, "no pod is left of "+phases.Foreign(report.Names(l.Workloads, mostNamed)))
+		parts = append(parts, "no pod is left of "+textfile.Foreign(report.Names(l.Workloads, mostNamed)))
 	}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
 }

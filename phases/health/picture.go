@@ -5,6 +5,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -134,9 +135,9 @@ func (r *Status) learnLinks(p survival.Picture) {
 // String says why the API needs the host.
 func (h NeededHost) String() string {
 	if h.Answer == survival.Unknown {
-		return "the API may need " + h.Host + ": " + phases.Foreign(h.Why)
+		return "the API may need " + h.Host + ": " + textfile.Foreign(h.Why)
 	}
-	return "the API needs " + h.Host + ": " + phases.Foreign(h.Why)
+	return "the API needs " + h.Host + ": " + textfile.Foreign(h.Why)
 }
 
 // LinkFindings names the members that run, but cannot reach each other.

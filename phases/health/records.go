@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Record is one of several addresses of the endpoint's name, with the result of a query there.
@@ -100,9 +100,9 @@ func (s APIServer) DeleteRecords(records []Record) string {
 		lines = append(lines, fmt.Sprintf(`"%s %s %s"`, s.host(), r.kind(), r.Address))
 	}
 	if len(lines) > 1 {
-		return phases.Foreign("delete the DNS records " + strings.Join(lines, ", "))
+		return textfile.Foreign("delete the DNS records " + strings.Join(lines, ", "))
 	}
-	return phases.Foreign("delete the DNS record " + strings.Join(lines, ""))
+	return textfile.Foreign("delete the DNS record " + strings.Join(lines, ""))
 }
 
 // kind returns the type of the record in DNS.

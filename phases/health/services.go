@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/units"
@@ -100,7 +101,7 @@ func (c ServiceCheck) judge(ctx context.Context, o units.Own) (ServiceState, *ph
 	if o.Trigger == "" {
 		if f := jobstatus.Read(ctx, c.Host, o.Name); f != nil {
 			found := problem("runs, but has failed at its job for "+span(f.Last.Sub(f.First)), log)
-			found.Why = phases.Foreign(f.Error)
+			found.Why = textfile.Foreign(f.Error)
 			return ServiceFailed, found
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -32,7 +32,7 @@ func (r *Status) adviseOfCordons() {
 func (r *Status) AddUnready(workloads []nodeinfo.UnreadyWorkload) {
 	r.UnreadyWorkloads = workloads
 	for _, w := range workloads[:min(len(workloads), mostNamed)] {
-		r.Advice = r.Advice.And(phases.Foreign(w.Workload) + " has no ready pod: " + phases.Foreign(w.Why))
+		r.Advice = r.Advice.And(textfile.Foreign(w.Workload) + " has no ready pod: " + textfile.Foreign(w.Why))
 	}
 	if more := len(workloads) - mostNamed; more > 0 {
 		r.Advice = r.Advice.And(count(more, "more workload has", "more workloads have") + " no ready pod; to see all: --output json")

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -46,7 +47,7 @@ func (r *Report) snapshotAdvice() []string {
 		lack = "the latest backup is " + span(r.At.Sub(*s.Latest)) + " old"
 	}
 	return []string{fmt.Sprintf("%s: %q saves no snapshot, because %s; change that, or schedule encrypted snapshots to another place",
-		lack, s.HinderedOn, phases.Foreign(s.Hindrance))}
+		lack, s.HinderedOn, textfile.Foreign(s.Hindrance))}
 }
 
 // Print writes one line, and a second one about the latest rehearsal of a restore.
@@ -78,7 +79,7 @@ func (r *Report) snapshots() (list []phases.Finding) {
 	if s := r.Snapshots; s.Verified != nil && s.Problem != "" {
 		list = append(list, phases.Finding{
 			Code: phases.RestoreFailed,
-			What: fmt.Sprintf("a snapshot that %q has saved could not be restored: %s", s.VerifiedOn, phases.Foreign(s.Problem)),
+			What: fmt.Sprintf("a snapshot that %q has saved could not be restored: %s", s.VerifiedOn, textfile.Foreign(s.Problem)),
 		}.With(
 			nodeinfo.LookOn(s.VerifiedOn, "on that node", "journalctl -u hactl-snapshots"),
 			nodeinfo.Say("correct what is wrong there; the next scheduled snapshot is verified, too")))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -52,7 +53,7 @@ func (r *Status) strandedAddresses() (causes []string, fix string) {
 			which = doNotAnswer(hosts)
 			down = append(down, hosts...)
 		}
-		causes = append(causes, phases.Foreign(a.Address+" belongs to "+report.Names(hosts, report.Most)+", which "+which))
+		causes = append(causes, textfile.Foreign(a.Address+" belongs to "+report.Names(hosts, report.Most)+", which "+which))
 	}
 	unexplained, giveUp := r.deadRecords(stranded)
 	causes = append(causes, unexplained...)
@@ -60,7 +61,7 @@ func (r *Status) strandedAddresses() (causes []string, fix string) {
 	case len(stranded) == 0:
 		return causes, "if it should work, check its server and the firewalls on the way; otherwise " + giveUp
 	case len(down) == 0 && p.Probe == survival.Up: // a name may get a host's address before that joins
-		return causes, "let " + phases.Foreign(report.Names(strangers, report.Most)) + " join, or " + giveUp
+		return causes, "let " + textfile.Foreign(report.Names(strangers, report.Most)) + " join, or " + giveUp
 	case len(down) == 0:
 		return causes, giveUp
 	}
@@ -80,7 +81,7 @@ func (r *Status) deadRecords(stranded []survival.Address) (causes []string, give
 		case record.State != Refused:
 			useless = append(useless, record)
 			cause := record.Address + " fails from " + r.Node + " (" + string(record.State) + "), so clients may wait or fail"
-			causes = append(causes, phases.Foreign(cause))
+			causes = append(causes, textfile.Foreign(cause))
 		}
 	}
 	if len(useless) == 0 {
@@ -101,7 +102,7 @@ func (r *Status) regainEndpoint(down []string, fix string) string {
 		}
 	}
 	if len(mayReturn) > 0 {
-		fix = "bring back " + phases.Foreign(report.Names(mayReturn, report.Most)) + ", or " + fix
+		fix = "bring back " + textfile.Foreign(report.Names(mayReturn, report.Most)) + ", or " + fix
 	}
 	return strings.Join(append(advice, fix), "; ")
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/keypair"
@@ -134,7 +135,7 @@ func (t *Task) await(ctx context.Context, r *certificatesv1.CertificateSigningRe
 			if c := condition(r, certificatesv1.CertificateDenied, certificatesv1.CertificateFailed); c != nil {
 				n := t.node()
 				_ = t.Token.Get(ctx, n) // only for the time since when it exists
-				return false, "", taken(t.Node, n.CreationTimestamp.Time, errors.New("the control planes say: "+phases.Foreign(c.Message)))
+				return false, "", taken(t.Node, n.CreationTimestamp.Time, errors.New("the control planes say: "+textfile.Foreign(c.Message)))
 			}
 			return len(r.Status.Certificate) > 0, "request " + r.Name + " is not approved and signed yet", nil
 		},

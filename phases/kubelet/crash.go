@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/symptom"
@@ -101,7 +102,7 @@ func requestState(r *certificatesv1.CertificateSigningRequest) string {
 		case certificatesv1.CertificateDenied:
 			return "the signing request " + r.Name + " was denied"
 		case certificatesv1.CertificateFailed:
-			return "the signing request " + r.Name + " failed: " + phases.Foreign(c.Message)
+			return "the signing request " + r.Name + " failed: " + textfile.Foreign(c.Message)
 		case certificatesv1.CertificateApproved:
 			approved = true
 		}

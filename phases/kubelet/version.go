@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -69,7 +70,7 @@ func (t *Task) Running(ctx context.Context, api kube.API) string {
 	if err := api.Get(ctx, n); err != nil {
 		return ""
 	}
-	return phases.Foreign(n.Status.NodeInfo.KubeletVersion)
+	return textfile.Foreign(n.Status.NodeInfo.KubeletVersion)
 }
 
 // InstalledCheck is the preflight check KubeletInstalled: the kubelet that VersionPhase
@@ -81,7 +82,7 @@ func InstalledCheck(t *Task) phases.Check {
 			return err
 		}
 		install := kubeletunit.HowToInstall(kubeletunit.Program(ctx, t.Host), t.Program.Version)
-		return phases.CodePreflight.Fault(fmt.Sprintf("the installed kubelet is %s, not %s", phases.Foreign(version), t.Program.Version), nil,
+		return phases.CodePreflight.Fault(fmt.Sprintf("the installed kubelet is %s, not %s", textfile.Foreign(version), t.Program.Version), nil,
 			append([]string{"install it first; the running one stays until hactl restarts it"}, install...)...)
 	}}
 }
@@ -141,7 +142,7 @@ func (t *Task) waitVersion(ctx context.Context) error {
 			case err != nil:
 				return false, "", err
 			case !t.runsVersion(n):
-				return false, "the node reports kubelet " + phases.Foreign(n.Status.NodeInfo.KubeletVersion), nil
+				return false, "the node reports kubelet " + textfile.Foreign(n.Status.NodeInfo.KubeletVersion), nil
 			}
 			return kube.NodeReady(*n), "the node is not ready", nil
 		},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -107,7 +108,7 @@ func (t *Task) steady(what string, period time.Duration, check func(context.Cont
 	return wait.Condition{What: what, LimitName: "--timeout", Check: func(ctx context.Context) (bool, string, error) {
 		if err := check(ctx); err != nil {
 			since = time.Time{}
-			return false, phases.Foreign(err.Error()), nil
+			return false, textfile.Foreign(err.Error()), nil
 		}
 		if since.IsZero() {
 			since = t.Now()

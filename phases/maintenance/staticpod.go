@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/replace"
 	"github.com/hactl/hactl/phases/port/cri"
@@ -83,7 +84,7 @@ func decodePod(data []byte) (*corev1.Pod, error) {
 		err = json.Unmarshal(data, pod)
 	}
 	if err != nil {
-		return nil, errors.New(phases.Foreign(err.Error()))
+		return nil, errors.New(textfile.Foreign(err.Error()))
 	}
 	if pod.Kind != "Pod" || pod.Name == "" || len(pod.Spec.Containers) == 0 {
 		return nil, errors.New("it needs kind: Pod, a name and a container")
@@ -100,7 +101,7 @@ func (t *Task) pullImages(ctx context.Context, m *manifest) error {
 			err = t.Runtime.PullImage(ctx, c.Image)
 		}
 		if err != nil {
-			return phases.CodePreflight.Fault("cannot get the image "+phases.Foreign(c.Image)+" of "+m.file, err,
+			return phases.CodePreflight.Fault("cannot get the image "+textfile.Foreign(c.Image)+" of "+m.file, err,
 				"correct its name, or make it available to this host")
 		}
 	}
@@ -191,7 +192,7 @@ func (t *Task) newPodTrial(ctx context.Context, pod, old *corev1.Pod) (*podTrial
 func (p *podTrial) check(ctx context.Context) (bool, string, error) {
 	containers, err := p.Runtime.Containers(ctx, p.filter)
 	if err != nil {
-		return false, phases.Foreign(err.Error()), nil
+		return false, textfile.Foreign(err.Error()), nil
 	}
 	var running []string
 	for _, wanted := range p.pod.Spec.Containers {

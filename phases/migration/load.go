@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/capacity"
@@ -67,7 +68,7 @@ func checkEmpty(ctx context.Context, t *Load) error {
 	_, err = t.To.each(ctx, registry, func(kv *mvccpb.KeyValue) error {
 		key := string(kv.Key)
 		if want, ok := keys[key]; kv.Lease == 0 && (!ok || want != sha256.Sum256(kv.Value)) {
-			return phases.CodeUnsafe.Fault("the datastore has the data of a cluster", fmt.Errorf("for example the key %q, which the snapshot does not have with this value", phases.Foreign(key)),
+			return phases.CodeUnsafe.Fault("the datastore has the data of a cluster", fmt.Errorf("for example the key %q, which the snapshot does not have with this value", textfile.Foreign(key)),
 				"use an empty datastore", "see whose data it has before you delete anything")
 		}
 		t.present[key] = true
@@ -169,7 +170,7 @@ func (t *Load) write(ctx context.Context, writers int) error {
 				err = errors.New("it exists: something else writes to the datastore")
 			}
 			if err != nil {
-				return fmt.Errorf("write %q: %w", phases.Foreign(key), err)
+				return fmt.Errorf("write %q: %w", textfile.Foreign(key), err)
 			}
 			return nil
 		})

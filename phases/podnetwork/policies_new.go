@@ -14,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/kmod"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -164,7 +165,7 @@ func (t *Task) checkPolicyKernel(ctx context.Context) error {
 		files := kmod.BlockedBy(ctx, t.Host, module)
 		if len(files) > 0 && !nodefiles.Any(ctx, t.Host, "/sys/module/"+module) {
 			return phases.CodePreflight.Fault("NetworkPolicies need the kernel module "+module+", which this machine forbids", nil,
-				"allow it in "+phases.Foreign(strings.Join(files, ", ")), netpolicy.GoOnWithout)
+				"allow it in "+textfile.Foreign(strings.Join(files, ", ")), netpolicy.GoOnWithout)
 		}
 	}
 	return nil
@@ -179,7 +180,7 @@ func (t *Task) pendingController(ctx context.Context) string {
 	}
 	gaps, noGaps := netpolicy.Gaps(ctx, t.API, netpolicy.Enforce)
 	if err := errors.Join(err, noGaps); err != nil {
-		return phases.Foreign(err.Error())
+		return textfile.Foreign(err.Error())
 	}
 	i := slices.IndexFunc(gaps, func(g netpolicy.Gap) bool { return g.Node == t.Config.Node.Name })
 	if i < 0 || gaps[i].LacksImage && t.Policies.Wish != config.On {

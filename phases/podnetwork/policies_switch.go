@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/podparts"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/daemonset"
 	"github.com/hactl/hactl/phases/port/host"
@@ -86,7 +87,7 @@ func (s *Switch) enable(ctx context.Context, have netpolicy.Controller) error {
 	image := controllerImage(s.Cluster, s.Version, have)
 	if have.State == netpolicy.On {
 		if running := VersionOf(have.Image); have.Mode == netpolicy.Enforce && running != VersionOf(image) {
-			return phases.CodeUnsafe.Fault("the cluster enforces NetworkPolicies already, with kube-router "+phases.Foreign(running), nil).
+			return phases.CodeUnsafe.Fault("the cluster enforces NetworkPolicies already, with kube-router "+textfile.Foreign(running), nil).
 				With(nodeinfo.Here.Run("try the other version on one node first", "hactl node update kube-router="+s.Version))
 		}
 		return s.run(ctx, netpolicy.On, cmp.Or(have.Image, image), netpolicy.Enforce)
@@ -217,7 +218,7 @@ func (s *Switch) await(ctx context.Context, mode netpolicy.Mode) error {
 		Check: func(ctx context.Context) (bool, string, error) {
 			gaps, err := netpolicy.Gaps(ctx, s.API, mode)
 			if err != nil {
-				return false, phases.Foreign(err.Error()), nil
+				return false, textfile.Foreign(err.Error()), nil
 			}
 			if mode == netpolicy.Remove {
 				gaps = slices.DeleteFunc(gaps, func(g netpolicy.Gap) bool { return g.LacksImage })

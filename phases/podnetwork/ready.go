@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -82,7 +83,7 @@ func (t *Task) proxyFault(ctx context.Context, proxy corev1.Pod) error {
 func (t *Task) pending(ctx context.Context) string {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: t.Config.Node.Name}}
 	if err := t.API.Get(ctx, node); err != nil {
-		return phases.Foreign(err.Error())
+		return textfile.Foreign(err.Error())
 	}
 	if why := t.unready(ctx, ObjectName, node.Name); why != "" {
 		if node.Spec.PodCIDR == "" {
@@ -123,7 +124,7 @@ func repelsCoreDNS(taint corev1.Taint) bool {
 func (t *Task) unready(ctx context.Context, addon, node string) string {
 	var pods corev1.PodList
 	if err := t.API.List(ctx, &pods, metav1.NamespaceSystem, "k8s-app="+addon); err != nil {
-		return phases.Foreign(err.Error())
+		return textfile.Foreign(err.Error())
 	}
 	why := "no pod yet"
 	for _, pod := range pods.Items {
@@ -136,7 +137,7 @@ func (t *Task) unready(ctx context.Context, addon, node string) string {
 				return ""
 			}
 			if waiting := container.State.Waiting; waiting != nil {
-				why = phases.Foreign(strings.TrimSpace(waiting.Reason + " " + waiting.Message))
+				why = textfile.Foreign(strings.TrimSpace(waiting.Reason + " " + waiting.Message))
 			}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/hactl/hactl/internal/podparts"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/daemonset"
@@ -191,7 +192,7 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 		Check: func(ctx context.Context) (bool, string, error) {
 			d, err := u.read(ctx)
 			if err != nil {
-				return false, phases.Foreign(err.Error()), nil
+				return false, textfile.Foreign(err.Error()), nil
 			}
 			if image != previous {
 				err = u.failure(ctx, image)
@@ -199,7 +200,7 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 			if err == nil && len(unready) > 0 {
 				r, unknown := roller.Advance(ctx)
 				if unknown != nil {
-					return false, phases.Foreign(unknown.Error()), nil
+					return false, textfile.Foreign(unknown.Error()), nil
 				}
 				d.Status = onReadyNodes(d.Status, r, len(unready))
 			}
@@ -217,7 +218,7 @@ func (u *Update) failure(ctx context.Context, image string) error {
 		for _, c := range pod.Status.ContainerStatuses {
 			w := c.State.Waiting
 			if pod.Spec.Containers[0].Image == image && w != nil && slices.Contains([]string{"ImagePullBackOff", "InvalidImageName", "CrashLoopBackOff"}, w.Reason) {
-				return errors.New(phases.Foreign("on " + pod.Spec.NodeName + ": " + w.Reason + ": " + w.Message))
+				return errors.New(textfile.Foreign("on " + pod.Spec.NodeName + ": " + w.Reason + ": " + w.Message))
 			}
 		}
 	}

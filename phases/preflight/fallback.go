@@ -3,6 +3,7 @@ package preflight
 import (
 	"context"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -41,7 +42,7 @@ func (t *Task) pullOrFallBack(ctx context.Context, image string) error {
 	if err == nil || !allowed || ctx.Err() != nil {
 		return err
 	}
-	why := phases.Foreign(err.Error())
+	why := textfile.Foreign(err.Error())
 	if t.takePresentFallback(ctx, image, why) {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/podparts"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
@@ -81,7 +82,7 @@ func (t *Task) pull(ctx context.Context, image string) error {
 		if attempt >= causeOf(err).attempts() {
 			return offerToGoWithout(image, pullFault(image, err))
 		}
-		phases.Report(ctx, "retrying "+image+": "+phases.Foreign(err.Error()))
+		phases.Report(ctx, "retrying "+image+": "+textfile.Foreign(err.Error()))
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
@@ -85,7 +86,7 @@ func (t *Task) hasKubelet(ctx context.Context) (bool, error) {
 		return true, nil
 	}
 	return false, phases.CodePreflight.Fault(
-		fmt.Sprintf("%s is %s, not %s", binary, phases.Foreign(version), t.Cluster.Version), nil,
+		fmt.Sprintf("%s is %s, not %s", binary, textfile.Foreign(version), t.Cluster.Version), nil,
 		kubeletunit.HowToInstall(binary, t.Cluster.Version)...)
 }
 

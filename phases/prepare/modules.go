@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/kmod"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
@@ -70,7 +71,7 @@ func (t *Task) missingPolicyModules(ctx context.Context) []string {
 func blockedModule(module string, files []string) error {
 	pattern := "/^[[:space:]]*(install|blacklist)[[:space:]]+" + strings.ReplaceAll(module, "_", "[-_]") + "([[:space:]]|$)/s/^/# /"
 	return phases.CodePreflight.Fault("this machine forbids the kernel module "+module+", which a node needs",
-		errors.New(phases.Foreign(strings.Join(files, ", "))+" blocks it")).With(
+		errors.New(textfile.Foreign(strings.Join(files, ", "))+" blocks it")).With(
 		nodeinfo.Here.Run("exempt it from your hardening, and disable those lines", shell.Quote(append([]string{"sed", "-i", "-E", pattern}, files...)...)),
 		nodeinfo.Say(sameAgain))
 }

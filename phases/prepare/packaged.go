@@ -28,21 +28,21 @@ func (t *Task) misfit(ctx context.Context) error {
 	if err != nil {
 		return nil // runtimeReady reports it
 	}
-	var faults []*phases.Fault
+	var found []*phases.Fault
 	if f := runtimeconf.Driver(ctx, t.Host, status, t.Cluster); f != nil {
-		faults = append(faults, f)
+		found = append(found, f)
 	}
 	if f := runtimeconf.Plugins(status, cniDir); f != nil && !t.isRunningNode(ctx) && !t.hasPlugins(ctx, status.CNIDirs) {
-		faults = append(faults, f)
+		found = append(found, f)
 	}
-	if len(faults) == 0 {
+	if len(found) == 0 {
 		return nil
 	}
-	for _, other := range faults[1:] {
-		faults[0].What += ", and " + other.What
-		faults[0].Fixes = slices.Insert(faults[0].Fixes, 1, other.Fixes[0])
+	for _, other := range found[1:] {
+		found[0].What += ", and " + other.What
+		found[0].Fixes = slices.Insert(found[0].Fixes, 1, other.Fixes[0])
 	}
-	return faults[0]
+	return found[0]
 }
 
 func (t *Task) isRunningNode(ctx context.Context) bool {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -115,7 +116,7 @@ func (t *Task) installPackages(ctx context.Context, names ...string) error {
 	}
 	if err := t.runManager(ctx, manager, manager.Refresh); err != nil && ctx.Err() == nil {
 		// One dead source fails the update, but the others may have the packages.
-		phases.Warn(ctx, manager.Name+" update failed: "+phases.Foreign(err.Error()))
+		phases.Warn(ctx, manager.Name+" update failed: "+textfile.Foreign(err.Error()))
 	}
 	names = manager.Choose(ctx, host.AsMachine(t.Host), names)
 	list = strings.Join(names, " ")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -33,7 +34,7 @@ func runtimePhase() phases.Phase[Task] {
 func (t *Task) runtimeReady(ctx context.Context) error {
 	status, err := t.Runtime.Status(ctx)
 	if err == nil && !status.Runtime.Met {
-		return errors.New("the container runtime is not ready: " + phases.Foreign(status.Runtime.Message))
+		return errors.New("the container runtime is not ready: " + textfile.Foreign(status.Runtime.Message))
 	}
 	return err
 }

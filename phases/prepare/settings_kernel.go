@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -146,7 +147,7 @@ func (c *Configuration) applySysctls(ctx context.Context) error {
 			continue
 		}
 		if err := c.setSysctl(ctx, key, original); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			phases.Warn(ctx, key+" keeps its value until the next boot: "+phases.Foreign(err.Error()))
+			phases.Warn(ctx, key+" keeps its value until the next boot: "+textfile.Foreign(err.Error()))
 		}
 		delete(c.Record.Sysctls, key)
 	}

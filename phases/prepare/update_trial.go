@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -35,7 +36,7 @@ func (t *Task) chooseTrial(ctx context.Context) *podTrial {
 			return trial
 		}
 	}
-	phases.Warn(ctx, "no trial pod starts even before the update, so none is required after it: "+phases.Foreign(err.Error()))
+	phases.Warn(ctx, "no trial pod starts even before the update, so none is required after it: "+textfile.Foreign(err.Error()))
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/hostsfile"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -182,7 +183,7 @@ func (t *Task) checkServer(ctx context.Context, server string) error {
 	name := etcd.HostOf(server)
 	found, _ := t.Resolve(ctx, name) // a proxy may know a name that this machine does not
 	if len(found) > 0 && !slices.ContainsFunc(found, func(a netip.Addr) bool { return !t.Change.outdates(a.Unmap().String()) }) {
-		return phases.CodePreflight.Fault("the endpoint "+phases.Foreign(name)+" still resolves to the old address", nil,
+		return phases.CodePreflight.Fault("the endpoint "+textfile.Foreign(name)+" still resolves to the old address", nil,
 			"point it to "+t.To.String()+" in the DNS, or in "+strings.Join(hostsfile.Lasting(ctx, t.Host), " and ")+" of every node", again)
 	}
 	return nil

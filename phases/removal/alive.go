@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -55,7 +56,7 @@ func (t *Task) alive(ctx context.Context, node *corev1.Node, own []etcd.MemberHe
 	cost := t.cost()
 	if t.Outage != nil && !t.Result.Worker {
 		if verdict := t.Outage(ctx); verdict.Answer != survival.Yes {
-			cost += "; clients may lose the API, because " + phases.Foreign(verdict.Why)
+			cost += "; clients may lose the API, because " + textfile.Foreign(verdict.Why)
 		}
 	}
 	if t.Force {

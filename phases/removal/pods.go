@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -18,7 +19,7 @@ func PodsPhase[T any](api func(*T) kube.API, skip func(*T) string, limit time.Du
 		Name: "remove-pods", Title: "delete the pods of the removed Nodes", Writes: []string{"pods without a Node"}, Skip: skip,
 		Apply: func(ctx context.Context, task *T) error {
 			if err := removePods(ctx, kube.Patient(api(task), limit)); err != nil && ctx.Err() == nil {
-				phases.Warn(ctx, "the pods of the removed Nodes stay for a minute: "+phases.Foreign(err.Error()))
+				phases.Warn(ctx, "the pods of the removed Nodes stay for a minute: "+textfile.Foreign(err.Error()))
 			}
 			return context.Cause(ctx)
 		},

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -57,7 +58,7 @@ func (t *Task) detached(ctx context.Context) (bool, string, error) {
 	case apierrors.IsNotFound(err):
 		return true, "", nil
 	case apierrors.IsConflict(err), kube.Temporary(err):
-		return false, phases.Foreign(err.Error()), nil
+		return false, textfile.Foreign(err.Error()), nil
 	}
 	attached := len(node.Status.VolumesAttached)
 	return attached == 0, fmt.Sprintf("%d still attached", attached), err

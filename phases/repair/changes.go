@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/machinestate"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/templates/loadbalancer"
@@ -102,10 +102,10 @@ func evidenceOf(changes []change, log string) (lines []string) {
 	for _, c := range namedFirst(changes, log) {
 		worked := fmt.Sprintf("after %s was seen working at %s", c.reader, stamp(c.seen))
 		if c.written.IsZero() {
-			lines = append(lines, phases.Foreign(c.file)+" was removed "+worked)
+			lines = append(lines, textfile.Foreign(c.file)+" was removed "+worked)
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("%s was changed at %s, %s:", phases.Foreign(c.file), stamp(c.written), worked))
+		lines = append(lines, fmt.Sprintf("%s was changed at %s, %s:", textfile.Foreign(c.file), stamp(c.written), worked))
 		lines = append(lines, editsOf(c.old, c.now, log)...)
 	}
 	return lines
@@ -142,7 +142,7 @@ func (t *inspector) earlierChanges(ctx context.Context) (lines []string) {
 		}
 		for _, file := range slices.Sorted(maps.Keys(last.Files)) {
 			for _, line := range editsOf(earlier.Files[file], last.Files[file], "") {
-				lines = append(lines, phases.Foreign(file)+": "+line)
+				lines = append(lines, textfile.Foreign(file)+": "+line)
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -116,7 +116,7 @@ func (t *inspector) largestFiles(ctx context.Context, mount string) (evidence []
 	}
 	slices.SortStableFunc(files, func(a, b entry) int { return cmp.Compare(b.size, a.size) })
 	for _, e := range files[:min(len(files), most)] {
-		evidence = append(evidence, fmt.Sprintf("%s takes %s", phases.Foreign(e.path), report.Size(e.size)))
+		evidence = append(evidence, fmt.Sprintf("%s takes %s", textfile.Foreign(e.path), report.Size(e.size)))
 	}
 	return evidence
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/loadbalancer"
@@ -54,7 +54,7 @@ func (t *Task) mayGoBack(ctx context.Context, reader, file, next string) error {
 	if reader == t.etcdName() {
 		from, to := dataDirIn(now), dataDirIn(next)
 		if from != to && from != "" && t.exists(ctx, path.Join(from, "member")) {
-			return fmt.Errorf("etcd has data in %s, and would use %s", phases.Foreign(from), phases.Foreign(to))
+			return fmt.Errorf("etcd has data in %s, and would use %s", textfile.Foreign(from), textfile.Foreign(to))
 		}
 	}
 	if file == manifest(roster.APIServer) && !strings.Contains(next, encryptionFlag) && t.mayHaveEncrypted(ctx, now) {

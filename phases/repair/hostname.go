@@ -7,7 +7,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 )
@@ -25,9 +25,9 @@ func (t *Task) examineHostname(ctx context.Context, causes findings) *finding {
 		return nil
 	}
 	evidence := fmt.Sprintf("it is %s, but a kubelet that starts without --hostname-override needs %s",
-		phases.Foreign(hostname), phases.Foreign(t.Name))
+		textfile.Foreign(hostname), textfile.Foreign(t.Name))
 	f := t.found(nodeinfo.KindKernel, "the host name", nodeinfo.Changed, evidence).
-		orElse("restore the host name, or give the kubelet the flag --hostname-override=" + phases.Foreign(t.Name))
+		orElse("restore the host name, or give the kubelet the flag --hostname-override=" + textfile.Foreign(t.Name))
 	if !t.exists(ctx, kubeletconf.FlagsFile) {
 		return f
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/keypair"
@@ -158,7 +158,7 @@ func unparsed(data []byte, err error) verdict {
 	case bytes.Count(data, []byte("-----BEGIN")) > bytes.Count(data, []byte("-----END")):
 		return cutOff("a PEM block has no end")
 	}
-	return corrupt(phases.Foreign(err.Error()))
+	return corrupt(textfile.Foreign(err.Error()))
 }
 
 func (t *Task) judgeCertificate(ctx context.Context, f File, data []byte) verdict {
@@ -318,7 +318,7 @@ func incomplete(pod *corev1.Pod) string {
 	}
 	for _, mount := range pod.Spec.Containers[0].VolumeMounts {
 		if !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name }) {
-			return "the volume " + phases.Foreign(mount.Name)
+			return "the volume " + textfile.Foreign(mount.Name)
 		}
 	}
 	return ""

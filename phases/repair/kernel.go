@@ -15,7 +15,7 @@ import (
 	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
 	"github.com/hactl/hactl/phases/shared/forwarding"
@@ -164,7 +164,7 @@ func (t *Task) examineNextKernels(ctx context.Context) *finding {
 	if t.UnequippedKernels == nil {
 		return nil
 	}
-	kernels := phases.Foreign(strings.Join(t.UnequippedKernels(ctx), ", "))
+	kernels := textfile.Foreign(strings.Join(t.UnequippedKernels(ctx), ", "))
 	if kernels == "" {
 		return nil
 	}
@@ -198,11 +198,11 @@ func (t *Task) examineSysctl(ctx context.Context, want, last assignment) *findin
 	f := t.found(nodeinfo.KindKernel, linux.SysctlName(want.key), nodeinfo.Changed)
 	f.Latent = !wrongNow
 	if wrongNow {
-		f.Evidence = append(f.Evidence, fmt.Sprintf("it is %s, and must be %s", phases.Foreign(now), want.value))
+		f.Evidence = append(f.Evidence, fmt.Sprintf("it is %s, and must be %s", textfile.Foreign(now), want.value))
 	}
 	if wrongLater {
 		f.Evidence = append(f.Evidence, fmt.Sprintf("%s:%d sets it to %s whenever the settings are loaded",
-			phases.Foreign(last.file), last.line, phases.Foreign(last.value)))
+			textfile.Foreign(last.file), last.line, textfile.Foreign(last.value)))
 	}
 	return f.with(nodeinfo.Write, func(ctx context.Context) error { return t.setSysctl(ctx, want) }).
 		orElse("set it to " + want.value + " with sysctl -w, and in the files of /etc/sysctl.d")

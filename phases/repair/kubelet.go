@@ -15,7 +15,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -180,7 +180,7 @@ func (t *Task) register(ctx context.Context) error {
 		What: "the kubelet has registered",
 		Check: func(ctx context.Context) (bool, string, error) {
 			if _, err := t.ownNode(ctx); err != nil {
-				return false, phases.Foreign(err.Error()), nil
+				return false, textfile.Foreign(err.Error()), nil
 			}
 			return true, "", nil
 		},

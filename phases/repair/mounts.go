@@ -13,7 +13,7 @@ import (
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/mounts"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/units"
 )
@@ -96,7 +96,7 @@ func (t *inspector) examineHidden(ctx context.Context, files []File, damaged fin
 // examineMount is for data that looks lost or damaged. It finds that the right file system is not there.
 func (t *inspector) examineMount(ctx context.Context, reader, dir string) *finding {
 	found := func(point, evidence string) *finding {
-		point = phases.Foreign(point)
+		point = textfile.Foreign(point)
 		return t.found(nodeinfo.KindDisk, "the file system of "+point, nodeinfo.NotMounted, evidence,
 			"the data of "+reader+" may be intact on it, so hactl rebuilds nothing").
 			orLook("see the disks", "lsblk --fs").
@@ -108,7 +108,7 @@ func (t *inspector) examineMount(ctx context.Context, reader, dir string) *findi
 	})
 	if missing >= 0 {
 		m := planned[missing]
-		return found(m.point, m.file+" expects "+phases.Foreign(cmp.Or(m.source, "one"))+" there").
+		return found(m.point, m.file+" expects "+textfile.Foreign(cmp.Or(m.source, "one"))+" there").
 			orElse("to do without it, remove it from " + m.file)
 	}
 	then, now := readRecord(ctx, t.Host, reader).Mount, t.mountOf(ctx, dir)

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -191,7 +192,7 @@ func (o *Objects) examineFlannelPods(ctx context.Context, set *appsv1.DaemonSet)
 		if !running || !p.Status.ContainerStatuses[0].State.Running.StartedAt.Time.Before(created) {
 			continue
 		}
-		f := clusterFinding(kube.Title(&p), nodeinfo.Outdated, fmt.Sprintf("it is older than its Node, %s", phases.Foreign(p.Spec.NodeName)))
+		f := clusterFinding(kube.Title(&p), nodeinfo.Outdated, fmt.Sprintf("it is older than its Node, %s", textfile.Foreign(p.Spec.NodeName)))
 		list.add(f.with(nodeinfo.Start, func(ctx context.Context) error { return o.API.Delete(ctx, &p) }))
 	}
 	return list

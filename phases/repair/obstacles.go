@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/phases/shared/listeners"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -33,12 +33,12 @@ func (t *Task) addObstacles(ctx context.Context, f *finding, log []string) bool 
 	f.Evidence = slices.Concat(evidence, unreachable, f.Evidence)
 	if i := slices.IndexFunc(holders, func(h portHolder) bool { return h.blocks(changes) }); i >= 0 {
 		f.Remedies, f.Fix = nil, nil
-		f.orElse(fmt.Sprintf("stop %s (process %s), or give it another port; then repair again", phases.Foreign(holders[i].Name), holders[i].PID))
+		f.orElse(fmt.Sprintf("stop %s (process %s), or give it another port; then repair again", textfile.Foreign(holders[i].Name), holders[i].PID))
 		return true
 	}
 	if t.Preflight != nil && f.Thing == config.KubeletUnit {
 		for _, fault := range t.Preflight(ctx) {
-			f.Evidence = slices.Insert(f.Evidence, 0, phases.Foreign(fault.Error()))
+			f.Evidence = slices.Insert(f.Evidence, 0, textfile.Foreign(fault.Error()))
 			f.orElse(fault.Fixes.Texts()...)
 		}
 	}
@@ -58,7 +58,7 @@ type portHolder struct {
 }
 
 func (h portHolder) String() string {
-	return fmt.Sprintf("%s (process %s) holds its port %d", phases.Foreign(h.Name), h.PID, h.port)
+	return fmt.Sprintf("%s (process %s) holds its port %d", textfile.Foreign(h.Name), h.PID, h.port)
 }
 
 // blocks is false if an edit has chosen the port, or another address for it.
@@ -130,7 +130,7 @@ func (t *inspector) unreachableFiles(ctx context.Context, component string) (evi
 		_, mounted := staticpod.HostPath(pod, file)
 		info, err := t.Host.Stat(ctx, file)
 		if path.IsAbs(file) && !mounted && err == nil && info.Mode.IsRegular() {
-			evidence = append(evidence, phases.Foreign(file+" of "+flag)+" exists, but is not mounted into the pod: add a hostPath volume")
+			evidence = append(evidence, textfile.Foreign(file+" of "+flag)+" exists, but is not mounted into the pod: add a hostPath volume")
 		}
 	}
 	return evidence

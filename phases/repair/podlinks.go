@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -86,7 +86,7 @@ func (t *Task) examinePodLinks(ctx context.Context, leases []lease, pods []cri.S
 	}
 	var names []string
 	for _, p := range cutOff {
-		names = append(names, phases.Foreign(fmt.Sprintf("%s of %s/%s", links[p.ID], p.Namespace, p.Pod)))
+		names = append(names, textfile.Foreign(fmt.Sprintf("%s of %s/%s", links[p.ID], p.Namespace, p.Pod)))
 	}
 	evidence := "these links are down, or not on the bridge cni0: " + report.Names(names, 3)
 	return t.found(nodeinfo.KindPodNetwork, "the network of its pods", nodeinfo.Outdated, evidence).

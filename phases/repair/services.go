@@ -124,7 +124,7 @@ func (t *Task) examineService(ctx context.Context, unit string, files []File, ca
 	case down && (status.Failed || problem != nil):
 		f := found(nodeinfo.Failing, "systemd says: "+status.Detail).breaking(t.dependents(unit)...)
 		if problem != nil {
-			f.Evidence = []string{phases.Foreign(problem.Error())}
+			f.Evidence = []string{textfile.Foreign(problem.Error())}
 		}
 		return t.prescribeFailing(ctx, f, files, restart)
 	case down:

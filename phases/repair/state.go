@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -99,7 +100,7 @@ func (t *inspector) examineDataDir(ctx context.Context, dir string) *finding {
 		if former == "" || former == dir || len(t.names(ctx, nodefiles.WAL(former))) == 0 {
 			continue
 		}
-		evidence := append(evidenceOf(changes, ""), "it finds no usable data in "+phases.Foreign(dir)+", but "+former+" has some")
+		evidence := append(evidenceOf(changes, ""), "it finds no usable data in "+textfile.Foreign(dir)+", but "+former+" has some")
 		return t.found(nodeinfo.KindFile, "the data directory of etcd", nodeinfo.Changed, evidence...).orElse(
 			"if the data in "+former+" is the latest, name that directory again in etcd's manifest or unit",
 			"otherwise, rename that directory, and repair again")
@@ -141,14 +142,14 @@ func (t *Task) judgeEtcdData(ctx context.Context, dir string, flags membership.F
 	}
 	if fails, _ := t.etcdFails(ctx); fails {
 		if err := t.VerifyDatabase(ctx, db); errors.Is(err, database.ErrDamaged) {
-			return corrupt(db + ": " + phases.Foreign(err.Error()))
+			return corrupt(db + ": " + textfile.Foreign(err.Error()))
 		}
 		if err := t.VerifyLog(logDir); err != nil && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, fs.ErrNotExist) {
-			return corrupt(logDir + ": " + phases.Foreign(err.Error()))
+			return corrupt(logDir + ": " + textfile.Foreign(err.Error()))
 		}
 		refusal := againstData.FindString(t.etcdLog(ctx))
 		if refusal != "" {
-			return corrupt("etcd refuses it: " + phases.Foreign(refusal))
+			return corrupt("etcd refuses it: " + textfile.Foreign(refusal))
 		}
 	}
 	// Only a founder starts without the data of others.

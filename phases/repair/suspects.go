@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -71,7 +72,7 @@ func (t *Task) examineSuspects(ctx context.Context, files []File, causes finding
 		list.add(f.with(remedy, func(ctx context.Context) error {
 			err := mend(ctx)
 			if err != nil { // the next examination of hactl cluster has no suspects
-				phases.Warn(ctx, name+": tried to "+remedy.Text()+": "+phases.Foreign(err.Error()))
+				phases.Warn(ctx, name+": tried to "+remedy.Text()+": "+textfile.Foreign(err.Error()))
 				return err
 			}
 			t.cleared = append(t.cleared, name)

@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/internal/wrongtype"
-	"github.com/hactl/hactl/phases"
 )
 
 var (
@@ -29,10 +29,10 @@ type document interface {
 // parserSays completes a sentence with where and why a YAML file cannot be read as a T.
 func parserSays[T document](data []byte, err error) string {
 	if _, is := errors.AsType[*json.UnmarshalTypeError](err); !is {
-		return strings.TrimSuffix(": "+phases.Foreign(syntaxError.FindString(err.Error())), ": ")
+		return strings.TrimSuffix(": "+textfile.Foreign(syntaxError.FindString(err.Error())), ": ")
 	}
 	names := wrongtype.Field[T](data)
-	field := phases.Foreign(cmp.Or(strings.Join(names, "."), "its content"))
+	field := textfile.Foreign(cmp.Or(strings.Join(names, "."), "its content"))
 	if len(names) > 0 {
 		key := names[len(names)-1] + ":"
 		for i, line := range strings.Split(string(data), "\n") {

@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/internal/replace"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -136,7 +136,7 @@ func replacementOf(p state.Pending) string {
 	if p.Copy == nil {
 		return "the replacement of a file"
 	}
-	return "the replacement of " + phases.Foreign(p.Copy.File)
+	return "the replacement of " + textfile.Foreign(p.Copy.File)
 }
 
 // needsCopy reports whether the finding of a mark must wait, because its copy is a remedy for a component that fails.
@@ -253,7 +253,7 @@ func (t *Task) prescribeCopies(ctx context.Context, f *finding) {
 	}
 	var list []candidate
 	for _, c := range copies {
-		f.Evidence = append(f.Evidence, "the replacement of "+phases.Foreign(c.File)+" was interrupted")
+		f.Evidence = append(f.Evidence, "the replacement of "+textfile.Foreign(c.File)+" was interrupted")
 		list = append(list, candidateOf(c, f.Thing))
 	}
 	f.with(nodeinfo.Settle, func(ctx context.Context) error {

@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -219,7 +220,7 @@ func (t *Task) check(ctx context.Context) (id uint64, err error) {
 			return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd cannot replace a member now: %d of the %d others answer", healthy, all), nil,
 				"bring back "+etcd.Describe(etcd.Others(r.Dead(), 0)...)+", "+again)
 		case verdict.Refuses():
-			return phases.CodeUnsafe.Fault("etcd would lose its quorum without this member: "+phases.Foreign(verdict.Why), nil, verdict.Fixes...)
+			return phases.CodeUnsafe.Fault("etcd would lose its quorum without this member: "+textfile.Foreign(verdict.Why), nil, verdict.Fixes...)
 		case working && !t.Force:
 			return phases.CodeUnsafe.Fault("etcd member "+t.Member+" works", nil, "to replace it all the same: --force")
 		}

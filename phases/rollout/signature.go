@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -57,7 +58,7 @@ func (p *Published) Verify(ctx context.Context, files host.Files, now time.Time)
 	}
 	signer, err := s.signer(roots, now)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("its signer is not a control plane: %s", phases.Foreign(err.Error()))
+		return time.Time{}, fmt.Errorf("its signer is not a control plane: %s", textfile.Foreign(err.Error()))
 	}
 	algorithm := x509.SHA256WithRSA
 	if signer.PublicKeyAlgorithm == x509.ECDSA {

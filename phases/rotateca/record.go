@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -217,7 +218,7 @@ func (t *Task) pendingEtcdHosts(ctx context.Context) (names []string, err error)
 			return nil, err
 		}
 		if string(receipt) != t.receipt() && !t.untouched(string(receipt)) {
-			names = append(names, phases.Foreign(m.Title()))
+			names = append(names, textfile.Foreign(m.Title()))
 		}
 	}
 	slices.Sort(names)

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -40,13 +41,13 @@ func (s server) verifies(k Key) bool {
 }
 
 func (s server) explain() error {
-	return errors.New(phases.Foreign(fmt.Sprintf("%s of %s at %s: %v", s.kind, s.host, s.address, s.failure)))
+	return errors.New(textfile.Foreign(fmt.Sprintf("%s of %s at %s: %v", s.kind, s.host, s.address, s.failure)))
 }
 
 // serverAt returns the server behind the first of some URLs.
 func serverAt(host, kind, urls string) server {
 	first, _, _ := strings.Cut(urls, ",")
-	return server{host: phases.Foreign(host), kind: kind, address: strings.TrimPrefix(first, "https://")}
+	return server{host: textfile.Foreign(host), kind: kind, address: strings.TrimPrefix(first, "https://")}
 }
 
 func kubeletOf(n *corev1.Node) server {

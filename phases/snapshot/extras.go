@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
@@ -48,7 +49,7 @@ func Extras(ctx context.Context, files host.Files) map[string][]byte {
 		found[file] = data
 	}
 	for _, name := range slices.Sorted(maps.Keys(left)) {
-		phases.Warn(ctx, fmt.Sprintf("%q is not in the snapshot, so keep a copy of it: %s", name, phases.Foreign(left[name].Error())))
+		phases.Warn(ctx, fmt.Sprintf("%q is not in the snapshot, so keep a copy of it: %s", name, textfile.Foreign(left[name].Error())))
 	}
 	return found
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -245,7 +246,7 @@ var etcdVersion = regexp.MustCompile(`etcd Version: (\S+)`)
 // explain returns the fault of an etcd that did not serve the data. It blames the snapshot
 // only if that etcd should have worked.
 func (t *Rehearsal) explain(ctx context.Context, err error) error {
-	why := errors.New(phases.Foreign(err.Error()))
+	why := errors.New(textfile.Foreign(err.Error()))
 	var notStarted *fs.PathError
 	if errors.As(err, &notStarted) {
 		return phases.CodeFailed.Fault("the snapshot was not checked, because etcd cannot be started", why,
@@ -328,7 +329,7 @@ func checkKeys(ctx context.Context, t *Rehearsal) error {
 
 func (t *Rehearsal) add(problems keypair.Problems) {
 	for _, p := range problems {
-		t.Findings = append(t.Findings, phases.Finding{What: phases.Foreign(p.Error()), Fix: nodeinfo.Words(
+		t.Findings = append(t.Findings, phases.Finding{What: textfile.Foreign(p.Error()), Fix: nodeinfo.Words(
 			"repair the files of the node, then save another snapshot: hactl etcd snapshot save", "or use another snapshot: hactl etcd snapshot list",
 		)})
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -179,7 +180,7 @@ func (t *Save) prepare(ctx context.Context, size int64) error {
 	for _, name := range info.Names { // other nodes may save to the same directory now
 		if left, _ := path.Match(host.TempPrefix(t.Head.Node+"-????????T??????Z"+suffix)+"*", name); left {
 			if err := t.Host.Remove(ctx, s3.Join(dir, name)); err != nil { // a bucket can forbid it
-				phases.Warn(ctx, fmt.Sprintf("%q is left of an interrupted run and cannot be removed: %s", name, phases.Foreign(err.Error())))
+				phases.Warn(ctx, fmt.Sprintf("%q is left of an interrupted run and cannot be removed: %s", name, textfile.Foreign(err.Error())))
 			}
 		}
 	}
@@ -291,7 +292,7 @@ func (t *Save) configuration(ctx context.Context, files map[string][]byte) {
 			data, err = yaml.Marshal(cm)
 		}
 		if err != nil {
-			phases.Warn(ctx, fmt.Sprintf("ConfigMap %s is only in the database of the snapshot: %s", name, phases.Foreign(err.Error())))
+			phases.Warn(ctx, fmt.Sprintf("ConfigMap %s is only in the database of the snapshot: %s", name, textfile.Foreign(err.Error())))
 			continue
 		}
 		files["cluster/"+name+".yaml"] = data

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/secret"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -59,7 +59,7 @@ func (m Machine) Collect(ctx context.Context, given ...Source) nodeinfo.Support 
 	var r nodeinfo.Support
 	for i, s := range sources {
 		if err := failures[i]; err != nil && !errors.Is(err, fs.ErrNotExist) {
-			r.Notes = append(r.Notes, s.Name+": "+phases.Foreign(secret.Hide(err.Error(), known...)))
+			r.Notes = append(r.Notes, s.Name+": "+textfile.Foreign(secret.Hide(err.Error(), known...)))
 		}
 		if texts[i] != "" {
 			r.Files = append(r.Files, nodeinfo.File{Name: s.Name, Text: secret.Hide(tail(texts[i]), known...)})

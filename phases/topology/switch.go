@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -44,9 +45,9 @@ func JudgeSwitch(ctx context.Context, own string, others []string, inwards bool,
 		switch p, err := probe(url); {
 		case err != nil && inwards: // it is about to be given up
 		case err != nil:
-			return phases.CodeUnsafe.Fault("no voting member of etcd answers at "+phases.Foreign(url), err, fix)
+			return phases.CodeUnsafe.Fault("no voting member of etcd answers at "+textfile.Foreign(url), err, fix)
 		case p.ClusterID != local.ClusterID:
-			return phases.CodeUnsafe.Fault(fmt.Sprintf("%s belongs to etcd %x, and this node's member to %x", phases.Foreign(url), p.ClusterID, local.ClusterID),
+			return phases.CodeUnsafe.Fault(fmt.Sprintf("%s belongs to etcd %x, and this node's member to %x", textfile.Foreign(url), p.ClusterID, local.ClusterID),
 				errors.New(otherData), fix)
 		case inwards:
 			return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
@@ -47,11 +48,11 @@ func (t *Takeover) CheckService(ctx context.Context) error {
 		return nil
 	}
 	if peer := s.Flag("initial-advertise-peer-urls"); peer != etcd.PeerURL(t.Address.String()) {
-		return phases.CodeUnsafe.Fault("the etcd service on this node has the address "+phases.Foreign(peer), errors.New("stacked etcd has that of the API server, "+t.Address.String()),
+		return phases.CodeUnsafe.Fault("the etcd service on this node has the address "+textfile.Foreign(peer), errors.New("stacked etcd has that of the API server, "+t.Address.String()),
 			"move etcd to hosts of its own first, and then back")
 	}
 	if dir := s.Flag("data-dir"); dir != t.Local.DataDir {
-		return phases.CodeUnsafe.Fault("the etcd service on this node keeps its data in "+phases.Foreign(dir), nil, "set etcd.local.dataDir to that, and pass the file as --config")
+		return phases.CodeUnsafe.Fault("the etcd service on this node keeps its data in "+textfile.Foreign(dir), nil, "set etcd.local.dataDir to that, and pass the file as --config")
 	}
 	if timer, _ := t.Host.Services().Status(ctx, renewalTimer); timer.Enabled || timer.Active {
 		return phases.CodeUnsafe.Fault(renewalTimer+" would kill the pod of etcd on all control planes at about the same time", nil).With(
@@ -63,7 +64,7 @@ func (t *Takeover) CheckService(ctx context.Context) error {
 	}
 	var lost []string
 	for _, name := range slices.Sorted(maps.Keys(s.Tuning())) {
-		setting := phases.Foreign("{name: " + name + ", value: \"" + s.Flag(name) + "\"}")
+		setting := textfile.Foreign("{name: " + name + ", value: \"" + s.Flag(name) + "\"}")
 		switch _, kept := staticpod.Extra(t.Local.ExtraArgs, name); {
 		case kept:
 		case name == "quota-backend-bytes", name == "max-request-bytes", name == "wal-dir":

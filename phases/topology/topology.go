@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -83,12 +84,12 @@ func (t *Task) checkMembers(ctx context.Context) (err error) {
 		case m.Err != nil && !m.Learner && !t.isOwn(m.Member):
 			return phases.CodePreflight.Fault("etcd member "+m.Title()+" does not answer", m.Err, "bring it back or remove it, "+again)
 		case release.Older(m.Version, release.EtcdMinors()[0].Minor):
-			return phases.CodePreflight.Fault("etcd member "+m.Title()+" runs "+phases.Foreign(m.Version), nil,
+			return phases.CodePreflight.Fault("etcd member "+m.Title()+" runs "+textfile.Foreign(m.Version), nil,
 				"first upgrade it to "+release.EtcdMinors()[0].Minor+" in the way in which it was installed")
 		}
 	}
 	if list := etcdstep.Versions(t.Report); etcdstep.Minors(slices.MinFunc(list, release.Compare), slices.MaxFunc(list, release.Compare)) != 0 {
-		return phases.CodePreflight.Fault("the members of etcd run different minor versions: "+phases.Foreign(strings.Join(list, ", ")), nil,
+		return phases.CodePreflight.Fault("the members of etcd run different minor versions: "+textfile.Foreign(strings.Join(list, ", ")), nil,
 			"first finish the upgrade: hactl upgrade etcd on control planes, hactl etcd upgrade on etcd hosts")
 	}
 	return nil

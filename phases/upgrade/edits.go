@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/templates/patch"
@@ -29,7 +30,7 @@ func (e Edits) Kept() []Kept {
 		k := Kept{Name: name}
 		for _, edit := range e[name] {
 			if !edit.Conflict {
-				k.Fields = append(k.Fields, phases.Foreign(edit.Field))
+				k.Fields = append(k.Fields, textfile.Foreign(edit.Field))
 			}
 		}
 		if len(k.Fields) > 0 {
@@ -49,7 +50,7 @@ func (e Edits) Conflicts() error {
 			}
 			errs = append(errs, phases.CodePreflight.Fault(
 				"a manual change of "+name+" conflicts with the configuration",
-				fmt.Errorf("%s is %s, and would become %s", phases.Foreign(edit.Field), shown(edit.Field, edit.Live), shown(edit.Field, edit.Next)),
+				fmt.Errorf("%s is %s, and would become %s", textfile.Foreign(edit.Field), shown(edit.Field, edit.Live), shown(edit.Field, edit.Next)),
 				"to keep the current value: hactl diff --adopt '"+name+"'",
 				"to take the configuration's: hactl diff --drop '"+name+"'"))
 		}
@@ -67,7 +68,7 @@ func shown(field, value string) string {
 	case maySecret.MatchString(field + " " + value):
 		return "[redacted]"
 	}
-	return phases.Foreign(value)
+	return textfile.Foreign(value)
 }
 
 // PrintKept lists manual changes that stay.

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -82,7 +83,7 @@ func keepsKeys(ctx context.Context, files host.Files, now, next *corev1.Pod) err
 	for _, key := range needed {
 		if !slices.Contains(available, key) {
 			return phases.CodeUnsafe.Fault("the new API server could not read the data that is encrypted at rest",
-				fmt.Errorf("it would not have the %s key %q", phases.Foreign(key.kind), key.name),
+				fmt.Errorf("it would not have the %s key %q", textfile.Foreign(key.kind), key.name),
 				"keep --"+encryptionFlag+", its volume and that key",
 				"to end encryption, first make identity the first provider and rewrite all encrypted objects")
 		}

@@ -8,7 +8,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -77,9 +77,9 @@ func (u user) read(ctx context.Context, files host.Files) (_ userFile, readable 
 // advise offers to replace the file only if nothing else is lost by that.
 func (f userFile) advise(context, why, original string) nodeinfo.Action {
 	holdsMore := len(f.Contexts) > 1 || len(f.Clusters) > 1 || len(f.AuthInfos) > 1
-	what := phases.Foreign(f.path) + " is stale: " + why
+	what := textfile.Foreign(f.path) + " is stale: " + why
 	if holdsMore {
-		what = "the context " + phases.Foreign(context) + " in " + what
+		what = "the context " + textfile.Foreign(context) + " in " + what
 	}
 	switch {
 	case original == "":

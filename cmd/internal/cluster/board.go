@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -54,7 +55,7 @@ func (b *board) update(e cluster.Event) {
 		if b.running[e.Host] == nil {
 			b.running[e.Host] = &activity{host: e.Host, since: e.At}
 		}
-		b.running[e.Host].detail = phases.Foreign(cmp.Or(e.Reason, e.Phase))
+		b.running[e.Host].detail = textfile.Foreign(cmp.Or(e.Reason, e.Phase))
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Label tells the pods of the DaemonSet from those of the Deployment.
@@ -52,7 +52,7 @@ func (own Pods) WithBudget(b *policyv1.PodDisruptionBudget) []nodeinfo.DNSCollis
 		return nil
 	}
 	return []nodeinfo.DNSCollision{{
-		What:    "the disruption budget " + phases.Foreign(b.Name) + " also selects " + thePods,
+		What:    "the disruption budget " + textfile.Foreign(b.Name) + " also selects " + thePods,
 		Effect:  "a DaemonSet has no scale, so with them the budget allows no eviction, and drains hang",
 		Command: narrow("poddisruptionbudget", b.Name, "/spec/selector", b.Spec.Selector),
 	}}
@@ -70,7 +70,7 @@ func (own Pods) WithAffinity(deployment string, pod *corev1.Pod) (list []nodeinf
 			continue
 		}
 		list = append(list, nodeinfo.DNSCollision{
-			What:    "the required anti-affinity of the Deployment " + phases.Foreign(deployment) + " also selects " + thePods,
+			What:    "the required anti-affinity of the Deployment " + textfile.Foreign(deployment) + " also selects " + thePods,
 			Effect:  "with one of them on each node, no node takes a new pod of the Deployment",
 			Command: narrow("deployment", deployment, fmt.Sprintf("%s/%d/labelSelector", requiredTerms, i), term.LabelSelector),
 		})

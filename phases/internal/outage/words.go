@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Describe says what a verdict other than Yes means while this machine does something, such as "reboots".
 func Describe(v survival.Verdict, verb string) (what string, fixes []string) {
-	reason := phases.Foreign(v.Why)
+	reason := textfile.Foreign(v.Why)
 	switch {
 	case v.Need == survival.Quorum && v.Answer == survival.Unknown:
 		return "cannot tell whether etcd needs this machine's member: " + reason, append(slices.Clone(v.Fixes), "see why: hactl etcd status")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -58,14 +59,14 @@ func Earlier(ctx context.Context, files host.Files, op state.Op, file string) (p
 func NameEarlier(ctx context.Context, files host.Files, op state.Op, file string, failed error) error {
 	paths := Earlier(ctx, files, op, file)
 	for i := range paths {
-		paths[i] = phases.Foreign(paths[i])
+		paths[i] = textfile.Foreign(paths[i])
 	}
 	if len(paths) > 0 {
-		earlier := "what " + phases.Foreign(file) + " had before an interrupted run is kept in " + strings.Join(paths, " and ")
+		earlier := "what " + textfile.Foreign(file) + " had before an interrupted run is kept in " + strings.Join(paths, " and ")
 		return &earlierError{failed, earlier, "copy it over that file"}
 	}
 	if kept, _ := Kept(ctx, files, op, file); kept != nil && kept.Data == nil && !Usable(kept) {
-		return &earlierError{failed, phases.Foreign(file) + " did not exist before an interrupted run", "remove it"}
+		return &earlierError{failed, textfile.Foreign(file) + " did not exist before an interrupted run", "remove it"}
 	}
 	return failed
 }

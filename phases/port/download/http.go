@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -106,7 +107,7 @@ func (s *Source) fetch(ctx context.Context, t *transfer) error {
 		if err == nil || ctx.Err() != nil || t.writeErr != nil || !temporary(err) || isOver {
 			return err
 		}
-		phases.Report(ctx, fmt.Sprintf("%s: %s; trying again in %s", path.Base(t.Name), phases.Foreign(err.Error()), pause.Round(time.Second)))
+		phases.Report(ctx, fmt.Sprintf("%s: %s; trying again in %s", path.Base(t.Name), textfile.Foreign(err.Error()), pause.Round(time.Second)))
 		select {
 		case <-ctx.Done():
 			return err

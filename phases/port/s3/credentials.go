@@ -54,7 +54,7 @@ func (h *Host) credentials(ctx context.Context, transport *http.Transport) (*cre
 		keys = credentials.New(role)
 		if _, err := keys.GetWithContext(nil); err != nil {
 			return nil, phases.CodeFailed.Fault("cannot get credentials for the role in "+file,
-				errors.New(phases.Foreign(err.Error())), "check that this machine is allowed to use the role")
+				errors.New(textfile.Foreign(err.Error())), "check that this machine is allowed to use the role")
 		}
 	}
 	if v, err := keys.GetWithContext(nil); err != nil || v.AccessKeyID == "" {

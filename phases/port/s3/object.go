@@ -12,6 +12,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -121,5 +122,5 @@ func explain(p string, err error) error {
 	case errors.As(err, &request):
 		err = request.Err // without the long address
 	}
-	return phases.CodeFailed.Fault(p+" cannot be used", errors.New(phases.Foreign(err.Error())), fix)
+	return phases.CodeFailed.Fault(p+" cannot be used", errors.New(textfile.Foreign(err.Error())), fix)
 }

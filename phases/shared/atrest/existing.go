@@ -6,6 +6,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -26,7 +27,7 @@ func CheckExisting(ctx context.Context, files host.Files, c *config.Cluster, sto
 	if err != nil || ring.Reads(name) {
 		return err
 	}
-	why := fmt.Errorf("they need the key %s, and %s is missing or has others", phases.Foreign(name), File(c))
+	why := fmt.Errorf("they need the key %s, and %s is missing or has others", textfile.Foreign(name), File(c))
 	return phases.CodePreflight.Fault("this node could not decrypt the Secrets in the existing data", why, RestoreFixes(c)...)
 }
 

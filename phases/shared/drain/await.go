@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -111,7 +112,7 @@ func (a *awaiter) await(ctx context.Context, w nodeinfo.Workload, unless nodeinf
 		return nil
 	}
 	var most atomic.Int64 // the largest number of ready pods so far
-	title := phases.Foreign(w.Title())
+	title := textfile.Foreign(w.Title())
 	condition := wait.Condition{What: title + " is available again"}
 	condition.Check = func(ctx context.Context) (bool, string, error) {
 		c, err := readController(ctx, a.api, w)
@@ -160,12 +161,12 @@ func progressOf(ctx context.Context, api kube.API, c *controller, want int, coun
 func whyNotReady(p *corev1.Pod) string {
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-			return p.Name + " has no node: " + phases.Foreign(c.Message)
+			return p.Name + " has no node: " + textfile.Foreign(c.Message)
 		}
 	}
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		if c.State.Waiting != nil {
-			return p.Name + " waits: " + phases.Foreign(c.State.Waiting.Reason)
+			return p.Name + " waits: " + textfile.Foreign(c.State.Waiting.Reason)
 		}
 	}
 	return p.Name + " is not ready"

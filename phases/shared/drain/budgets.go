@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
@@ -79,13 +79,13 @@ var appliers = []string{
 func managerOf(b *policyv1.PodDisruptionBudget) string {
 	if len(b.OwnerReferences) > 0 {
 		owner := cmp.Or(metav1.GetControllerOf(b), &b.OwnerReferences[0])
-		return phases.Foreign("the controller of " + owner.Kind + " " + owner.Name)
+		return textfile.Foreign("the controller of " + owner.Kind + " " + owner.Name)
 	}
 	for _, entry := range b.ManagedFields {
 		wroteSpec := entry.FieldsV1 != nil && bytes.Contains(entry.FieldsV1.GetRawBytes(), []byte(`"f:spec"`))
 		applies := slices.ContainsFunc(appliers, func(name string) bool { return strings.HasPrefix(strings.ToLower(entry.Manager), name) })
 		if wroteSpec && !applies {
-			return phases.Foreign(entry.Manager)
+			return textfile.Foreign(entry.Manager)
 		}
 	}
 	return ""
@@ -136,13 +136,13 @@ func (e *eviction) explainRefusals(ctx context.Context) (status string, fixes []
 		all, _ := readBudgets(ctx, e.API, p.Namespace) // without them, no exception is offered
 		own := all.of(p.Pod)
 		status = name(p.Pod) + ": " + p.why
-		look := "kubectl describe pdb -n " + phases.Foreign(p.Namespace)
+		look := "kubectl describe pdb -n " + textfile.Foreign(p.Namespace)
 		collision := dnsCollision(ctx, e.API, nodeinfo.Workload{}, p.Pod, own)
 		switch manager := own.manager(); {
 		case collision.Command != "":
 			return name(p.Pod) + ": " + collision.String(), []nodeinfo.Action{collision.Fix()}
 		case manager != "":
-			status += "; the budget " + phases.Foreign(own.names()) + " is managed by " + manager
+			status += "; the budget " + textfile.Foreign(own.names()) + " is managed by " + manager
 			fixes = []nodeinfo.Action{nodeinfo.AnyControlPlane.Run("see in the status and the log of that controller what it waits for; for its budgets", look)}
 		case len(own) == 0:
 			fixes = []nodeinfo.Action{nodeinfo.AnyControlPlane.Run("see which budget is in the way, and who manages it", look)}
@@ -159,7 +159,7 @@ func (e *eviction) explainRefusals(ctx context.Context) (status string, fixes []
 func budget(err error) string {
 	cause, has := apierrors.StatusCause(err, policyv1.DisruptionBudgetCause)
 	if has {
-		return phases.Foreign(cause.Message)
+		return textfile.Foreign(cause.Message)
 	}
-	return phases.Foreign(err.Error())
+	return textfile.Foreign(err.Error())
 }

@@ -8,7 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -73,7 +73,7 @@ func (n Node) update(ctx context.Context, name string, change func(*corev1.Node)
 // of a webhook which does not answer.
 func retried(err error) (bool, string, error) {
 	if apierrors.IsConflict(err) || kube.Temporary(err) {
-		return false, phases.Foreign(err.Error()), nil
+		return false, textfile.Foreign(err.Error()), nil
 	}
 	return err == nil, "", err
 }

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
@@ -77,7 +77,7 @@ func whenReplaced(p *corev1.Pod, node *corev1.Node) string {
 
 // bringBack is the fix for a workload that lacks a pod on a Node which is not Ready.
 func bringBack(node string) nodeinfo.Action {
-	return nodeinfo.AnyControlPlane.Run("first bring "+phases.Foreign(node)+" back, or let the pod be replaced; see", "hactl status")
+	return nodeinfo.AnyControlPlane.Run("first bring "+textfile.Foreign(node)+" back, or let the pod be replaced; see", "hactl status")
 }
 
 // blameDownNode adds to a drain that has timed out a pod on a Node that is not Ready, if a workload that has not

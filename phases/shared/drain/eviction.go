@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -91,7 +92,7 @@ func (e *eviction) round(ctx context.Context) (bool, string, error) {
 		case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 			status = name(p) + " ends with its namespace, which is being deleted"
 		case kube.Temporary(err):
-			status = name(p) + ": " + phases.Foreign(err.Error())
+			status = name(p) + ": " + textfile.Foreign(err.Error())
 			e.fixes = []nodeinfo.Action{
 				nodeinfo.AnyControlPlane.Run("if a webhook fails, bring its server back", "kubectl get validatingwebhookconfigurations"),
 			}
@@ -142,7 +143,7 @@ func (e *eviction) groupOf(p *corev1.Pod) *group {
 
 // whyHeld quotes the scheduler or the kubelet on the replacement that a workload waits for.
 func (e *eviction) whyHeld(ctx context.Context, g *group) string {
-	status := phases.Foreign(g.Title()) + " has no ready pod on another node yet, so its last one stays"
+	status := textfile.Foreign(g.Title()) + " has no ready pod on another node yet, so its last one stays"
 	if e.found.Partial {
 		return status
 	}

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -120,7 +121,7 @@ func (x *exceptions) unmatched(ctx context.Context, drains []nodeinfo.Drain) (ta
 
 // Unmatched returns the warning for a target in DrainForecast.Unmatched.
 func Unmatched(target string) string {
-	return "the exception for " + phases.Foreign(target) + " matches no pod"
+	return "the exception for " + textfile.Foreign(target) + " matches no pod"
 }
 
 // except returns the fix that gives one workload an exception.
@@ -131,8 +132,8 @@ func except(w nodeinfo.Workload, more nodeinfo.Allowance) nodeinfo.Action {
 		resource += "." + group
 	}
 	// The owner's kind and name are a tenant's text, so they come after the last flag.
-	command := shell.Quote("kubectl", "annotate", "--overwrite", "-n", phases.Foreign(w.Namespace), "--",
-		phases.Foreign(resource+"/"+w.Name), Annotation+"="+string(w.Allows.And(more)))
+	command := shell.Quote("kubectl", "annotate", "--overwrite", "-n", textfile.Foreign(w.Namespace), "--",
+		textfile.Foreign(resource+"/"+w.Name), Annotation+"="+string(w.Allows.And(more)))
 	return nodeinfo.AnyControlPlane.Run("to make an exception for it", command)
 }
 
@@ -142,5 +143,5 @@ func exceptFor(d nodeinfo.Drain, w nodeinfo.Workload, more nodeinfo.Allowance) n
 		return except(w, more)
 	}
 	e := nodeinfo.DrainException{Namespace: w.Namespace, Name: w.Name, Allows: more}
-	return nodeinfo.Say("to make an exception for it: --except " + shell.Quote(phases.Foreign(e.String())))
+	return nodeinfo.Say("to make an exception for it: --except " + shell.Quote(textfile.Foreign(e.String())))
 }

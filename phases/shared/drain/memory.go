@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -150,7 +151,7 @@ func ofEarlierDrain(err error, node string, out bool) error {
 	if !is {
 		return err
 	}
-	fault.What += "; it has been incomplete since the drain of " + phases.Foreign(node)
+	fault.What += "; it has been incomplete since the drain of " + textfile.Foreign(node)
 	if out {
 		fault.What += ", which is still cordoned"
 	}

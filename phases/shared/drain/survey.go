@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
@@ -256,7 +256,7 @@ func (f *finding) addToGroup(p *corev1.Pod, owner nodeinfo.Workload, a *answer) 
 	g.Here++
 	g.Ready = max(g.Ready, g.Here) // the controller's status may be behind
 	if a.refusal != nil {
-		g.Obstacle, g.Detail = nodeinfo.Refused, "no replacement would be admitted: "+phases.Foreign(a.refusal.Error())
+		g.Obstacle, g.Detail = nodeinfo.Refused, "no replacement would be admitted: "+textfile.Foreign(a.refusal.Error())
 	}
 }
 

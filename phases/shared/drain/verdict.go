@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -29,15 +30,15 @@ func guarded(w nodeinfo.Workload) bool {
 func Refusal(d nodeinfo.Drain, c Consent) *phases.Fault {
 	if len(d.Unmanaged) > 0 && !c.EvictUnmanaged {
 		namespace, pod, _ := strings.Cut(d.Unmanaged[0], "/")
-		return phases.CodeUnsafe.Fault("nothing would create these pods again: "+phases.Foreign(report.Names(d.Unmanaged,
+		return phases.CodeUnsafe.Fault("nothing would create these pods again: "+textfile.Foreign(report.Names(d.Unmanaged,
 			named)), nil).With(
 			nodeinfo.AnyControlPlane.Run("delete those that are no longer needed",
-				"kubectl delete pod -n "+phases.Foreign(namespace+" "+pod)),
+				"kubectl delete pod -n "+textfile.Foreign(namespace+" "+pod)),
 			nodeinfo.Say("or evict them with the others: --evict-unmanaged"))
 	}
 	for _, w := range d.All() {
 		if w.Mistake != "" && !d.Leaves && !c.AllowDisruption { // no tenant's annotation stops a removal
-			what := "the exception of " + phases.Foreign(w.Title()) + " is misspelled"
+			what := "the exception of " + textfile.Foreign(w.Title()) + " is misspelled"
 			return phases.CodeUsage.Fault(what, errors.New(w.Mistake), "correct or remove that annotation",
 				"or decide for its owner, with an entry in drainExceptions or with --except", regardless)
 		}
@@ -50,10 +51,10 @@ func Refusal(d nodeinfo.Drain, c Consent) *phases.Fault {
 	var fixes []nodeinfo.Action
 	var why []error
 	for _, w := range blocking {
-		titles = append(titles, phases.Foreign(w.Title()))
+		titles = append(titles, textfile.Foreign(w.Title()))
 	}
 	for _, w := range blocking[:min(len(blocking), named)] {
-		why = append(why, errors.New(phases.Foreign(w.Title())+": "+w.Detail))
+		why = append(why, errors.New(textfile.Foreign(w.Title())+": "+w.Detail))
 		if collides(w) {
 			fixes = append(fixes, w.DNSCollision.Fix().Under(w.DNSCollision.What))
 		}
@@ -84,7 +85,7 @@ func remedy(w nodeinfo.Workload) nodeinfo.Action {
 
 // describe returns the command that shows a workload's pods.
 func describe(w nodeinfo.Workload) string {
-	return "kubectl get pods,events -n " + phases.Foreign(w.Namespace)
+	return "kubectl get pods,events -n " + textfile.Foreign(w.Namespace)
 }
 
 // Consequences returns a line for each workload that a drain takes down or leaves smaller, for each
@@ -92,7 +93,7 @@ func describe(w nodeinfo.Workload) string {
 func Consequences(d nodeinfo.Drain) (lines []string) {
 	add := func(w nodeinfo.Workload, line string) {
 		if line != "" {
-			lines = append(lines, phases.Foreign(w.Title())+" "+line)
+			lines = append(lines, textfile.Foreign(w.Title())+" "+line)
 		}
 	}
 	for _, w := range d.All() {
@@ -108,7 +109,7 @@ func Consequences(d nodeinfo.Drain) (lines []string) {
 		}
 	}
 	if len(d.Unmanaged) > 0 {
-		lines = append(lines, "these pods end for good: "+phases.Foreign(report.Names(d.Unmanaged, named)))
+		lines = append(lines, "these pods end for good: "+textfile.Foreign(report.Names(d.Unmanaged, named)))
 	}
 	if d.Partial && len(d.Workloads) > 0 {
 		lines = append(lines, "a worker cannot see whether other nodes have room for its pods; to ask that, run on a control plane: hactl node drain --dry-run "+d.Node)

@@ -11,6 +11,7 @@ import (
 	scheduling "k8s.io/component-helpers/scheduling/corev1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -132,7 +133,7 @@ func (e *eviction) awaitDetached(ctx context.Context) error {
 		for _, v := range e.found.volumes[p.UID] {
 			attachment, w := attachmentOf(v), e.found.subjectOf(p)
 			if attachment != "" && !w.Allows.Has(nodeinfo.NotAwaited) {
-				users[attachment] = "the volume " + v.Name + " of " + phases.Foreign(w.Title())
+				users[attachment] = "the volume " + v.Name + " of " + textfile.Foreign(w.Title())
 			}
 		}
 	}

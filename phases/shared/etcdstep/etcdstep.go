@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -118,7 +119,7 @@ func Judge(from, to string, r etcd.Report) error {
 			return refuse("member "+m.Title()+" is not a healthy voting member",
 				"see what is wrong: hactl status", "or leave etcd for later: --etcd-upgrade=false")
 		case release.Older(m.Version, minor.Requires), Minors(m.Version, to) > 1:
-			old = append(old, m.Title()+" has "+phases.Foreign(m.Version))
+			old = append(old, m.Title()+" has "+textfile.Foreign(m.Version))
 		}
 	}
 	if len(old) > 0 {
@@ -133,7 +134,7 @@ func JudgeSpread(r etcd.Report) error {
 		for _, m := range r.Members {
 			if Minors(old.Version, m.Version) > 1 {
 				return phases.CodePreflight.Fault("the versions of etcd's members are too far apart",
-					fmt.Errorf("%s has %s, and %s has %s", old.Title(), phases.Foreign(old.Version), m.Title(), phases.Foreign(m.Version)),
+					fmt.Errorf("%s has %s, and %s has %s", old.Title(), textfile.Foreign(old.Version), m.Title(), textfile.Foreign(m.Version)),
 					"on "+old.Title()+": "+Command)
 			}
 		}

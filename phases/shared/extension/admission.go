@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
@@ -56,7 +56,7 @@ func tryWebhooks(ctx context.Context, api kube.API) (_ nodeinfo.Damage, found bo
 		}
 		d := nodeinfo.Damage{
 			Kind: nodeinfo.KindExtension, Thing: webhookThing(name), Condition: nodeinfo.NoServer,
-			Evidence: []string{phases.Foreign(err.Error()), "so the cluster cannot create pods of " + addon.GetName()},
+			Evidence: []string{textfile.Foreign(err.Error()), "so the cluster cannot create pods of " + addon.GetName()},
 		}
 		d.Fix = nodeinfo.Offer(FindWebhook())
 		return d, true

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
@@ -36,7 +36,7 @@ func DeadWebhooks(ctx context.Context, api kube.API) []nodeinfo.Damage {
 	return list
 }
 
-func webhookThing(name string) string { return "the webhook " + phases.Foreign(name) }
+func webhookThing(name string) string { return "the webhook " + textfile.Foreign(name) }
 
 func withFixes(d nodeinfo.Damage, namespace, object string) nodeinfo.Damage {
 	d.Fix = nodeinfo.Offer(
@@ -64,7 +64,7 @@ func unservedWebhooks(ctx context.Context, api kube.API, kind string) (list []no
 			if effect := effectOf(ctx, api, hook); effect != "" {
 				list = append(list, withFixes(nodeinfo.Damage{
 					Kind: nodeinfo.KindExtension, Thing: webhookThing(hook.Name), Condition: nodeinfo.NoServer,
-					Evidence: []string{why, phases.Foreign(effect)},
+					Evidence: []string{why, textfile.Foreign(effect)},
 				}, service.Namespace, kind+" "+c.Name))
 			}
 		}
@@ -96,7 +96,7 @@ func deadAPIs(ctx context.Context, api kube.API) (list []nodeinfo.Damage) {
 		}
 		if why := unserved(ctx, api, s.Spec.Service.Namespace, s.Spec.Service.Name); why != "" {
 			list = append(list, withFixes(nodeinfo.Damage{
-				Kind: nodeinfo.KindExtension, Thing: "the aggregated API " + phases.Foreign(s.Metadata.Name), Condition: nodeinfo.NoServer,
+				Kind: nodeinfo.KindExtension, Thing: "the aggregated API " + textfile.Foreign(s.Metadata.Name), Condition: nodeinfo.NoServer,
 				Evidence: []string{why, "so discovery is incomplete, and no namespace can be deleted"},
 			}, s.Spec.Service.Namespace, "apiservice "+s.Metadata.Name))
 		}
@@ -109,7 +109,7 @@ func unserved(ctx context.Context, api kube.API, namespace, name string) string 
 	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
 	err := api.Get(ctx, service)
 	if apierrors.IsNotFound(err) {
-		return phases.Foreign(kube.Title(service)) + " does not exist"
+		return textfile.Foreign(kube.Title(service)) + " does not exist"
 	}
 	var endpoints discoveryv1.EndpointSliceList
 	if err != nil || service.Spec.Type == corev1.ServiceTypeExternalName ||

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -63,7 +63,7 @@ func Filters(ctx context.Context, h host.Host) (list []Filter) {
 				if harmless || !dropRule.MatchString(line) || ownChain.MatchString(line) {
 					continue
 				}
-				what := fmt.Sprintf("%s has the rule %s", tool, phases.Foreign(line))
+				what := fmt.Sprintf("%s has the rule %s", tool, textfile.Foreign(line))
 				if chain, isPolicy := strings.CutPrefix(strings.Fields(line)[0], ":"); isPolicy {
 					what = fmt.Sprintf("the firewall drops what %s does not allow in %s", tool, chain)
 				}
@@ -81,7 +81,7 @@ func Filters(ctx context.Context, h host.Host) (list []Filter) {
 		}
 		rules, _ := h.Probe(ctx, "nft", "--terse", "list", "table", t[1], t[2])
 		if rule := nftDrop.FindSubmatch(rules); rule != nil {
-			what := phases.Foreign("the nftables table " + name + " has: " + string(rule[1]))
+			what := textfile.Foreign("the nftables table " + name + " has: " + string(rule[1]))
 			list = append(list, newFilter(what, nodeinfo.Here.Run("see the rules", "nft list ruleset")))
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -109,8 +110,8 @@ func Controllers(missing ...string) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	arguments := phases.Foreign("cgroup_enable=" + strings.Join(missing, " cgroup_enable="))
-	return fault("cgroup controllers are off: "+phases.Foreign(strings.Join(missing, ", ")), errors.New("the kubelet needs them"),
+	arguments := textfile.Foreign("cgroup_enable=" + strings.Join(missing, " cgroup_enable="))
+	return fault("cgroup controllers are off: "+textfile.Foreign(strings.Join(missing, ", ")), errors.New("the kubelet needs them"),
 		"add "+arguments+" to the kernel's command line, on a Raspberry Pi in /boot/firmware/cmdline.txt, and reboot",
 		"if that line has cgroup_disable, remove it; a container must get the controllers from its host")
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -38,7 +38,7 @@ func Advice(s release.Software, versions map[string]string, now time.Time, how f
 		if cure != "" {
 			fix = how(highest)
 		}
-		where := phases.Foreign(version + " on " + report.Names(hosts[version], report.Most))
+		where := textfile.Foreign(version + " on " + report.Names(hosts[version], report.Most))
 		lines = append(lines, string(s)+" "+where+" "+problem+"; "+fix)
 	}
 	return lines

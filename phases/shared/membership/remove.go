@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -79,7 +80,7 @@ func (r *Removal) Confirm(ctx context.Context, report etcd.Report) error {
 	if !verdict.Refuses() {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("etcd would lose its quorum without "+r.Members[0].Title()+": "+phases.Foreign(verdict.Why),
+	return phases.CodeUnsafe.Fault("etcd would lose its quorum without "+r.Members[0].Title()+": "+textfile.Foreign(verdict.Why),
 		etcd.ErrQuorum, verdict.Fixes...)
 }
 

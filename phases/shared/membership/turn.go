@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -197,7 +198,7 @@ func (t Turn) renew(ctx context.Context) error {
 			_ = t.API.Update(ctx, l)
 		case "": // an inner turn of this node has released it
 		default:
-			return phases.CodeUnsafe.Fault("this node has lost its turn to "+phases.Foreign(holder)+", and has stopped", ErrTurnLost,
+			return phases.CodeUnsafe.Fault("this node has lost its turn to "+textfile.Foreign(holder)+", and has stopped", ErrTurnLost,
 				"wait until that node has finished, then run the same command again")
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/podparts"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -98,10 +98,10 @@ func (g *Gap) explain(c corev1.ContainerStatus) {
 	switch {
 	case g.LacksImage:
 		g.Crashes = false
-		g.Why = "it cannot get the image " + phases.Foreign(c.Image)
+		g.Why = "it cannot get the image " + textfile.Foreign(c.Image)
 	case g.Crashes:
 		log := strings.TrimSpace(ended.Message)
-		g.Why = "the controller fails: " + phases.Foreign(cmp.Or(log[strings.LastIndex(log, "\n")+1:], reason, ended.Reason))
+		g.Why = "the controller fails: " + textfile.Foreign(cmp.Or(log[strings.LastIndex(log, "\n")+1:], reason, ended.Reason))
 	case c.State.Running != nil:
 		g.Why = "the controller runs, but has not written its rules"
 	}

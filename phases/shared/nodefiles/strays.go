@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
@@ -68,7 +69,7 @@ func CheckManifests(ctx context.Context, files host.Files, components ...string)
 		if !slices.Contains(components, strays[file]) {
 			continue
 		}
-		shown := phases.Foreign(file)
+		shown := textfile.Foreign(file)
 		fix := "move " + shown + " out of that directory"
 		if own := staticpod.Path(config.ManifestsDir, strays[file]); !Any(ctx, files, own) {
 			fix = "rename " + shown + " to " + own
@@ -80,7 +81,7 @@ func CheckManifests(ctx context.Context, files host.Files, components ...string)
 			errors.New("it reads every file in that directory, and may run a copy instead of the manifest"), fixes...)
 	}
 	if dir := kubeletconf.Read(ctx, files).ManifestsDir(); !isManifestsDir(ctx, files, dir) {
-		return phases.CodeUnsafe.Fault("the kubelet reads its static pods from "+phases.Foreign(dir)+", not from "+config.ManifestsDir, nil,
+		return phases.CodeUnsafe.Fault("the kubelet reads its static pods from "+textfile.Foreign(dir)+", not from "+config.ManifestsDir, nil,
 			"keep the manifests in "+config.ManifestsDir+", and set the kubelet's staticPodPath or --pod-manifest-path to that",
 			"or replace "+config.ManifestsDir+" with a symbolic link to that directory")
 	}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -54,7 +55,7 @@ func Exempt(environ []string, inCluster ...string) error {
 	}
 	line := strings.TrimPrefix(variable(environ, "no_proxy")+","+strings.Join(missing, ","), ",")
 	return phases.CodePreflight.Fault("no_proxy lacks the cluster's own addresses: "+strings.Join(missing, ", "),
-		errors.New("the components would send their requests to each other to the proxy "+phases.Foreign(proxy.Host)),
+		errors.New("the components would send their requests to each other to the proxy "+textfile.Foreign(proxy.Host)),
 		"on each host, set no_proxy and NO_PROXY where the proxy is set, such as in /etc/environment, and log in again: no_proxy="+line,
 		"or, if the proxy does reach them, add "+CheckName+" to --ignore-preflight-errors or nodeRegistration.ignorePreflightErrors")
 }

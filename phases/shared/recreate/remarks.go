@@ -3,7 +3,7 @@ package recreate
 import (
 	"slices"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -85,7 +85,7 @@ var (
 
 func undecryptable(why error) Remark {
 	return Remark{
-		What: "these objects are missing, because they cannot be decrypted", Why: phases.Foreign(why.Error()),
+		What: "these objects are missing, because they cannot be decrypted", Why: textfile.Foreign(why.Error()),
 		Fix: []string{"use a snapshot of a control plane, on a control plane that has the key or the KMS plugin"},
 	}
 }
@@ -97,7 +97,7 @@ func incomplete(why error) Remark {
 		Fix:  []string{"use a later hactl, or a control plane with free memory whose API server is as new as the snapshot"},
 	}
 	if why != nil {
-		r.Why = phases.Foreign(why.Error())
+		r.Why = textfile.Foreign(why.Error())
 	}
 	return r
 }

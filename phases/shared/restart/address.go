@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/internal/holders"
 	"github.com/hactl/hactl/internal/kubevip"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -216,7 +217,7 @@ func (m *move) check(ctx context.Context) (bool, string, error) {
 	}
 	limited, cancel := context.WithTimeout(ctx, time.Second) // a packet to the last holder is repeated only later
 	defer cancel()
-	return m.Healthy(limited, m.probe) == nil, phases.Foreign(holder) + " has the Lease, but does not answer", nil
+	return m.Healthy(limited, m.probe) == nil, textfile.Foreign(holder) + " has the Lease, but does not answer", nil
 }
 
 // release empties a Lease that the ended pod has left behind. The next check shows whether it has worked.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/listeners"
@@ -50,7 +51,7 @@ func Leave(ctx context.Context, n staticpods.Node) error {
 	return n.Leave(ctx, func() {
 		r := Restarter{Node: n}
 		if err := r.drain(ctx); err != nil && ctx.Err() == nil {
-			warnUndrained(ctx, phases.Foreign(err.Error()), "check that iptables and kill work")
+			warnUndrained(ctx, textfile.Foreign(err.Error()), "check that iptables and kill work")
 		}
 	})
 }
@@ -91,7 +92,7 @@ func (r *Restarter) drain(ctx context.Context) error {
 		err = f.refuse(ctx, u.Port())
 	}
 	if err != nil {
-		warnUndrained(ctx, phases.Foreign(err.Error()), "check that "+f.tool+" is installed and works")
+		warnUndrained(ctx, textfile.Foreign(err.Error()), "check that "+f.tool+" is installed and works")
 		return nil
 	}
 	if err := r.awaitArrivals(ctx, u.Port()); err != nil {
@@ -148,7 +149,7 @@ func (r *Restarter) warnIfListening(ctx context.Context, port string) {
 	sockets, err := r.Host.Probe(ctx, "ss", "-Hltn", "sport = :"+port)
 	switch {
 	case err != nil:
-		warnUndrained(ctx, phases.Foreign(err.Error()), "install ss (package iproute2 or iproute)")
+		warnUndrained(ctx, textfile.Foreign(err.Error()), "install ss (package iproute2 or iproute)")
 	case len(bytes.TrimSpace(sockets)) > 0:
 		warnUndrained(ctx, "ss does not show "+apiServer+" as the owner of port "+port,
 			"run hactl as root, with the capability CAP_SYS_PTRACE")

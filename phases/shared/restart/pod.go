@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -239,7 +240,7 @@ func notReady(err error, all []string) error {
 	failing := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
 		return strings.HasPrefix(name, "poststarthook/") || strings.HasPrefix(name, "informer-sync")
 	})
-	return unready{err, phases.Foreign(strings.Join(failing, ", ")), phases.Foreign(strings.Join(all, ", "))}
+	return unready{err, textfile.Foreign(strings.Join(failing, ", ")), textfile.Foreign(strings.Join(all, ", "))}
 }
 
 // follows reports whether a container was made from the new manifest although its pod has

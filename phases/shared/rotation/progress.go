@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -51,7 +51,7 @@ func Describe(p nodeinfo.Rotation) (stage, next string) {
 	}
 	where := "a control plane"
 	if len(p.Next) > 0 {
-		where = phases.Foreign(report.Names(p.Next, report.Most))
+		where = textfile.Foreign(report.Names(p.Next, report.Most))
 	}
 	return fmt.Sprintf("The %s is in stage %q (%d of %d).", title, p.Stage, slices.Index(p.Stages, p.Stage)+1, len(p.Stages)),
 		"Next, on " + where + ": " + commandLine(p.Command)
@@ -64,4 +64,4 @@ func (k Kind) title() string {
 	return "CA rotation"
 }
 
-func commandLine(args []string) string { return phases.Foreign("hactl " + strings.Join(args, " ")) }
+func commandLine(args []string) string { return textfile.Foreign("hactl " + strings.Join(args, " ")) }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -53,7 +54,7 @@ func Plugins(s cri.Status, dir string) *phases.Fault {
 		return nil
 	}
 	return phases.CodePreflight.Fault(
-		fmt.Sprintf("the container runtime looks for CNI plugins in %s, not in %s", phases.Foreign(s.CNIDirs), dir),
+		fmt.Sprintf("the container runtime looks for CNI plugins in %s, not in %s", textfile.Foreign(s.CNIDirs), dir),
 		errors.New("pods would get no network"),
 		fmt.Sprintf("in %s, in the table that ends with cni, set: bin_dir = %q", file, dir), restart)
 }

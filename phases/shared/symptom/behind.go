@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
@@ -33,7 +33,7 @@ func AllUninitialized(nodes []corev1.Node) bool {
 func Unscheduled(p corev1.Pod) string {
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable && p.Spec.NodeName == "" {
-			return phases.Foreign("no node takes the pod " + p.Name + ": " + c.Message)
+			return textfile.Foreign("no node takes the pod " + p.Name + ": " + c.Message)
 		}
 	}
 	return ""
@@ -61,5 +61,5 @@ func LastLogLine(ctx context.Context, get func(ctx context.Context, path string)
 	if err != nil {
 		return ""
 	}
-	return phases.Foreign(string(line))
+	return textfile.Foreign(string(line))
 }

@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 )
@@ -83,7 +84,7 @@ func (b *Bundle) verify(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		if err := b.readEntry(f); err != nil {
-			return fmt.Errorf("%s: %w", phases.Foreign(f.Name), err)
+			return fmt.Errorf("%s: %w", textfile.Foreign(f.Name), err)
 		}
 	}
 	if b.Format != format {
@@ -91,19 +92,19 @@ func (b *Bundle) verify(ctx context.Context) error {
 	}
 	for name, sum := range b.Files {
 		if b.blobs[sum.Hex] == nil {
-			return errors.New("it lacks " + phases.Foreign(name))
+			return errors.New("it lacks " + textfile.Foreign(name))
 		}
 	}
 	for origin, c := range b.Charts {
 		if f := b.blobs[c.Archive.Hex]; f == nil || f.UncompressedSize64 > chart.MaxArchive {
-			return errors.New("it lacks the chart " + phases.Foreign(origin))
+			return errors.New("it lacks the chart " + textfile.Foreign(origin))
 		}
 	}
 	for _, images := range b.Images {
 		for name, img := range images {
 			for _, sum := range img.Blobs {
 				if b.blobs[sum.Hex] == nil {
-					return errors.New("it lacks a part of " + phases.Foreign(name))
+					return errors.New("it lacks a part of " + textfile.Foreign(name))
 				}
 			}
 		}

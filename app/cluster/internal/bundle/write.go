@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/registry"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
@@ -114,7 +115,7 @@ func (w *writer) add(ctx context.Context, d Demand) error {
 	}
 	for _, name := range w.withoutLackingController(ctx, w.withPreferred(ctx, n, d.Arch), d.Arch) {
 		if err := w.addImage(ctx, name, d.Arch); err != nil {
-			fault := phases.CodeFailed.Fault("cannot copy the image "+name+" for "+d.Arch, errors.New(phases.Foreign(err.Error())), pullFix(err))
+			fault := phases.CodeFailed.Fault("cannot copy the image "+name+" for "+d.Arch, errors.New(textfile.Foreign(err.Error())), pullFix(err))
 			if controller, _ := controllerImage(w.Spec); name == controller {
 				fault.Fixes = fault.Fixes.And(netpolicy.GoOnWithout)
 			}

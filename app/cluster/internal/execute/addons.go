@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -42,19 +43,19 @@ func (t *troubles) with(other error) error {
 	if len(t.faults) == 0 {
 		return other
 	}
-	faults := t.faults
+	found := t.faults
 	if other != nil {
 		if _, isFault := errors.AsType[*phases.Fault](other); !isFault { // such as an interruption
 			return other
 		}
-		faults = append([]*phases.Fault{failure.AsFault(other)}, faults...)
+		found = append([]*phases.Fault{failure.AsFault(other)}, found...)
 	}
-	all := faults[0]
+	all := found[0]
 	var lines []string
 	if all.Why != nil {
 		lines = []string{all.Why.Error()}
 	}
-	for _, f := range faults[1:] {
+	for _, f := range found[1:] {
 		lines = append(lines, "also "+f.Error())
 		all.With(f.Fixes...)
 	}
@@ -176,7 +177,7 @@ func (x *executor) awaitProvider(ctx context.Context, s step.Step) error {
 		if len(waiting) == 0 {
 			return false, nil
 		}
-		why := "not initialized: " + phases.Foreign(report.Names(waiting, report.Most))
+		why := "not initialized: " + textfile.Foreign(report.Names(waiting, report.Most))
 		x.progress(s.Host, "waiting: "+why)
 		return true, phases.CodeTimeout.Fault(fmt.Sprintf("timed out after %s", s.Patience), errors.New(why),
 			"see the log of the provider's pod",

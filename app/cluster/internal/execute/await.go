@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -70,16 +71,16 @@ func controlPlaneWorks(except string) condition {
 	counts := func(name string) bool { return except == "" || name != except }
 	return func(s *health.Status) error {
 		if s.Datastore == nil && len(s.Etcd.Members) == 0 {
-			return fmt.Errorf("etcd's members are not known: %s", phases.Foreign(s.Etcd.Error))
+			return fmt.Errorf("etcd's members are not known: %s", textfile.Foreign(s.Etcd.Error))
 		}
 		for _, m := range s.Etcd.Members {
 			if counts(m.Name) && (m.Error != "" || m.Role == "learner") {
-				return fmt.Errorf("etcd member %s does not vote", phases.Foreign(m.Name+" at "+m.Address))
+				return fmt.Errorf("etcd member %s does not vote", textfile.Foreign(m.Name+" at "+m.Address))
 			}
 		}
 		for _, server := range s.APIServers.Items {
 			if server.Name != "" && counts(server.Name) && server.State != health.OK {
-				return fmt.Errorf("the API server of %s", phases.Foreign(server.Name+": "+string(server.State)))
+				return fmt.Errorf("the API server of %s", textfile.Foreign(server.Name+": "+string(server.State)))
 			}
 		}
 		return nil
@@ -92,7 +93,7 @@ func endpointStillWorks(before *health.Status) condition {
 	return func(s *health.Status) error {
 		was, is := view.EndpointEntry(before), view.EndpointEntry(s)
 		if was != nil && was.State == health.OK && is != nil && is.State != health.OK {
-			return fmt.Errorf("the endpoint %s", phases.Foreign(is.URL+": "+string(is.State)))
+			return fmt.Errorf("the endpoint %s", textfile.Foreign(is.URL+": "+string(is.State)))
 		}
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -59,7 +60,7 @@ func readCheckRun(answer []byte) checkRun {
 	case timedOut:
 		r.failed = fmt.Sprintf("a timeout (one run may take %s)", attemptLimit)
 	default:
-		r.failed = "exit code " + phases.Foreign(code)
+		r.failed = "exit code " + textfile.Foreign(code)
 	}
 	return r
 }
@@ -75,7 +76,7 @@ func (r checkRun) summary() string {
 func (x *executor) runDrainCheck(ctx context.Context, on string, c spec.DrainCheck, node string) checkRun {
 	answer, err := x.fleet.Host(on).Query(ctx, fleet.Call{Argv: checkCommand(node, attemptLimit), Stdin: strings.NewReader(c.Script)})
 	if err != nil {
-		return checkRun{failed: "no result: " + phases.Foreign(failure.AsFault(err).Error())}
+		return checkRun{failed: "no result: " + textfile.Foreign(failure.AsFault(err).Error())}
 	}
 	return readCheckRun(answer)
 }

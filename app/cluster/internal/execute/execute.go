@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -218,7 +219,7 @@ func (x *executor) steps(ctx context.Context, t step.Task, steps []step.Step) bo
 			return false
 		}
 		if s.Optional {
-			x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: s.Host, Reason: "could not " + s.Title() + ": " + phases.Foreign(fault.Error())})
+			x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: s.Host, Reason: "could not " + s.Title() + ": " + textfile.Foreign(fault.Error())})
 			if s.EndsStage || fleet.Exit(err).Reason == nodeinfo.ReasonHarmful {
 				x.abandoned.Store(true)
 				return false

@@ -17,7 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -86,12 +86,12 @@ func (x *executor) moveLastCopy(ctx context.Context, from *fleet.Host, last node
 			if _, err := h.Run(ctx, fleet.Call{Argv: []string{"sync", "-f", "--", last.Path}}); err != nil {
 				return onHeir(h.Host, err)
 			}
-			step.AddCaveat(x.plan, fmt.Sprintf("%s has taken over %s from %s", h.Name, phases.Foreign(placeOf(last)), from.Name))
+			step.AddCaveat(x.plan, fmt.Sprintf("%s has taken over %s from %s", h.Name, textfile.Foreign(placeOf(last)), from.Name))
 			return b.drop(ctx)
 		}
 	}
 	if failed == nil {
-		step.AddCaveat(x.plan, fmt.Sprintf("%s stays on %s: %s", phases.Foreign(last.Path), from.Name, strings.Join(obstacles, ", ")))
+		step.AddCaveat(x.plan, fmt.Sprintf("%s stays on %s: %s", textfile.Foreign(last.Path), from.Name, strings.Join(obstacles, ", ")))
 	}
 	return failed
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/snapshot"
@@ -34,8 +35,8 @@ func describeBequest(ctx context.Context, from *fleet.Host, last nodeinfo.LastCo
 	}
 	b := &bequest{LastCopy: last, from: from, sum: own.Files[last.Path], disks: own.Disks}
 	if b.sum == "" {
-		why := errors.New(phases.Foreign(strings.Join(own.Problems, "; ")))
-		return nil, phases.CodeFailed.Fault("cannot read "+phases.Foreign(last.Path), why,
+		why := errors.New(textfile.Foreign(strings.Join(own.Problems, "; ")))
+		return nil, phases.CodeFailed.Fault("cannot read "+textfile.Foreign(last.Path), why,
 			"if you do not need that file, delete it on "+from.Name)
 	}
 	if !last.Snapshot {

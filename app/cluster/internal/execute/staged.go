@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -40,7 +41,7 @@ func (x *executor) staged(ctx context.Context, s step.Stage) error {
 	for err == nil && len(r.progress.Next) > 0 {
 		var next []step.Task
 		if next, err = r.next(); err == nil {
-			err = r.run(ctx, s.Name+": "+phases.Foreign(r.progress.Stage), next)
+			err = r.run(ctx, s.Name+": "+textfile.Foreign(r.progress.Stage), next)
 		}
 	}
 	return err
@@ -70,7 +71,7 @@ func (r *rotator) next() (list []step.Task, err error) {
 	}
 	if len(list) == 0 {
 		return nil, phases.CodeFailed.Fault("it is the turn of hosts that the file does not list",
-			errors.New(phases.Foreign(report.Names(unknown, report.Most))),
+			errors.New(textfile.Foreign(report.Names(unknown, report.Most))),
 			"add them to the file, or "+advice.AfterLogin(shell.Quote(lastStep(r.Tasks[0]).Command...)))
 	}
 	return append(list, r.Tasks[0]), nil

@@ -23,6 +23,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/token"
@@ -305,5 +306,5 @@ func (x *executor) awaitBoot(ctx context.Context, s step.Step) error {
 }
 
 func (x *executor) progress(host, text string) {
-	x.fleet.Notify(fleet.Event{Kind: phases.Progress, Host: host, Reason: phases.Foreign(text)})
+	x.fleet.Notify(fleet.Event{Kind: phases.Progress, Host: host, Reason: textfile.Foreign(text)})
 }

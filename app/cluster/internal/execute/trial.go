@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/reach"
 	"github.com/hactl/hactl/phases/shared/firewall"
@@ -108,7 +109,7 @@ func judgeTrial(orders map[string]*reach.Order, reports map[string]*reach.Report
 	for _, from := range slices.Sorted(maps.Keys(orders)) {
 		if r := reports[from]; r.Taken != "" && orders[from].Free.IsValid() {
 			return phases.CodePreflight.Fault(fmt.Sprintf("the virtual address %s is not free", orders[from].Free),
-				errors.New("seen from "+from+", "+phases.Foreign(r.Taken)), "choose an address that no machine has, and that DHCP does not hand out")
+				errors.New("seen from "+from+", "+textfile.Foreign(r.Taken)), "choose an address that no machine has, and that DHCP does not hand out")
 		}
 		for _, peer := range orders[from].Peers {
 			for _, lost := range lostTraffic(orders[from].Address, peer, reports[from], reports[nameOf[peer.Address]]) {
@@ -116,7 +117,7 @@ func judgeTrial(orders map[string]*reach.Order, reports map[string]*reach.Report
 				if senders[b] == nil {
 					blocked = append(blocked, b)
 				}
-				senders[b], why[b] = append(senders[b], from), phases.Foreign(lost.Error)
+				senders[b], why[b] = append(senders[b], from), textfile.Foreign(lost.Error)
 			}
 		}
 	}
@@ -175,7 +176,7 @@ func trialFixes(blocked []blockage, orders map[string]*reach.Order, reports map[
 			}
 			add("or, on " + host + ": " + r.Firewall.Command(openings...))
 		case len(r.Filters) > 0:
-			add("on " + host + ", allow that traffic: " + phases.Foreign(r.Filters[0]))
+			add("on " + host + ", allow that traffic: " + textfile.Foreign(r.Filters[0]))
 		default:
 			add("allow that traffic in the firewalls of the senders and of the network, such as a cloud's security groups")
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -61,7 +62,7 @@ func firstUnscheduled(lines string, w step.Workload) string {
 	for line := range strings.Lines(lines) {
 		pod, reason, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if reason != "" && strings.Contains(pod, w.Name) {
-			return phases.Foreign("no node takes the pod " + pod + ": " + reason)
+			return textfile.Foreign("no node takes the pod " + pod + ": " + reason)
 		}
 	}
 	return ""

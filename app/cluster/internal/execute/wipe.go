@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -41,7 +41,7 @@ func (x *executor) wipe(ctx context.Context, s step.Step) error {
 		return fmt.Errorf("read what the host has kept: %w", err)
 	}
 	for _, k := range result.Kept {
-		step.AddCaveat(x.plan, phases.Foreign(fmt.Sprintf("%s keeps %s: %s", s.Host, k.Path, k.Content)))
+		step.AddCaveat(x.plan, textfile.Foreign(fmt.Sprintf("%s keeps %s: %s", s.Host, k.Path, k.Content)))
 	}
 	if len(result.Kept) > 0 {
 		step.AddCaveat(x.plan, "before you give "+s.Host+" away, save what you need of that, and delete it there")

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -92,7 +93,7 @@ func (x *executor) checkBroken(ctx context.Context, s *health.Status, next step.
 		return nil
 	}
 	return phases.CodeFailed.Fault("no further worker is changed",
-		errors.New(phases.Foreign(report.Names(broken, report.Most))+" has not been Ready since a run changed it"),
+		errors.New(textfile.Foreign(report.Names(broken, report.Most))+" has not been Ready since a run changed it"),
 		"see what is wrong: hactl cluster status", "take the change back, or repair the worker: "+diagnosis.RepairCommand, leaveOut)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -185,7 +186,7 @@ func (f *Fleet) Track(host, step string, do func() error) error {
 	err := do()
 	end := Event{Kind: phases.Finished, Host: host, Step: step, Elapsed: time.Since(began)}
 	if err != nil {
-		end.Kind, end.Reason = phases.Failed, phases.Foreign(failure.AsFault(err).What)
+		end.Kind, end.Reason = phases.Failed, textfile.Foreign(failure.AsFault(err).What)
 	}
 	f.Notify(end)
 	return err

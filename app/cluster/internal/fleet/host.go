@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -65,7 +66,7 @@ func (h *Host) open(ctx context.Context) error {
 	system, sum, _ := strings.Cut(string(out), "\n")
 	h.Arch = map[string]string{"Linux x86_64": "amd64", "Linux aarch64": "arm64"}[system]
 	if h.Arch == "" {
-		return phases.CodePreflight.Fault("it runs "+phases.Foreign(system), nil, "use Linux on amd64 or arm64")
+		return phases.CodePreflight.Fault("it runs "+textfile.Foreign(system), nil, "use Linux on amd64 or arm64")
 	}
 	if h.binary, err = h.fleet.options.Binary(h.Arch); err != nil {
 		return err
@@ -98,7 +99,7 @@ func (h *Host) Get(ctx context.Context, path string, w io.Writer) error {
 	return h.use(ctx, func(c remote.Conn) error {
 		code, err := c.Run(ctx, remote.Command{Argv: []string{"cat", "--", path}, Stdout: strictWriter{w, abandon}, Stderr: &stderr})
 		if err == nil && code != 0 {
-			err = errors.New(phases.Foreign(stderr.String()))
+			err = errors.New(textfile.Foreign(stderr.String()))
 		}
 		return cmp.Or(context.Cause(ctx), err)
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -55,7 +56,7 @@ func (r lastRun) encode() string {
 
 // byWhom says who has begun a run, and when.
 func (r lastRun) byWhom() string {
-	return "by " + phases.Foreign(r.Operator) + " on " + r.Time.UTC().Format("2006-01-02 15:04:05 MST")
+	return "by " + textfile.Foreign(r.Operator) + " on " + r.Time.UTC().Format("2006-01-02 15:04:05 MST")
 }
 
 func overtakenBy(other lastRun) error {

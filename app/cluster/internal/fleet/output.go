@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/shell"
 )
@@ -91,7 +92,7 @@ func (o *output) decode(text []byte) {
 			l.Reason = advice.WithFields(clip(l.Reason))
 		}
 		o.events(Event{
-			Kind: l.Kind, Phase: phases.Foreign(l.Phase), Reason: clip(l.Reason), Code: phases.Foreign(code),
+			Kind: l.Kind, Phase: textfile.Foreign(l.Phase), Reason: clip(l.Reason), Code: textfile.Foreign(code),
 			Elapsed: time.Duration(l.Seconds * float64(time.Second)),
 		})
 	}

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/structured-merge-diff/v7/fieldpath"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -117,7 +117,7 @@ type Override struct {
 }
 
 func (o Override) String() string {
-	return phases.Foreign(fmt.Sprintf("%s has set %s of %s", o.Manager, report.Names(o.Fields, 3), o.Object))
+	return textfile.Foreign(fmt.Sprintf("%s has set %s of %s", o.Manager, report.Names(o.Fields, 3), o.Object))
 }
 
 // Overrides returns the fields that managers other than the applier lose between two states of

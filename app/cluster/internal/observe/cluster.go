@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -67,7 +68,7 @@ func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (sta
 		case s.Report == nil:
 			err = errors.New("its status is empty")
 		case s.Nodes.Error != "":
-			status, err = s, errors.New(phases.Foreign(s.Nodes.Error))
+			status, err = s, errors.New(textfile.Foreign(s.Nodes.Error))
 		default:
 			return s, h, nil
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -103,7 +104,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 	maps.Copy(unusable, f.Silent)
 	for _, h := range f.Hosts {
 		if facts := e.Hosts[h.Name]; facts != nil && facts.Busy != "" {
-			unusable[h.Name] = phases.CodeTimeout.Fault("another command is still running: "+phases.Foreign(facts.Busy), nil, "wait for it, or stop it")
+			unusable[h.Name] = phases.CodeTimeout.Fault("another command is still running: "+textfile.Foreign(facts.Busy), nil, "wait for it, or stop it")
 		} else if facts != nil {
 			o.state.Hosts[h.Name] = &view.HostState{Facts: *facts, Installed: h.Installed(), Offered: h.Build, Clock: e.clocks[h.Name]}
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
@@ -207,7 +208,7 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 		if facts, err = askFacts(ctx, o.spec, h, args...); err != nil || facts.Busy == "" {
 			return false, err
 		}
-		busy := "another command is still running: " + phases.Foreign(facts.Busy)
+		busy := "another command is still running: " + textfile.Foreign(facts.Busy)
 		o.fleet.Notify(fleet.Event{Kind: phases.Progress, Host: h.Name, Step: "node facts", Reason: busy})
 		return true, phases.CodeTimeout.Fault(busy, nil, "wait for it, or stop it")
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -139,7 +139,7 @@ func (a *applier) addonsMustWait(cluster *config.Cluster) bool {
 	return chartFollows || a.lacksPort(cluster)
 }
 
-func listKeys(keys []string) string { return phases.Foreign(report.Names(keys, report.Most)) }
+func listKeys(keys []string) string { return textfile.Foreign(report.Names(keys, report.Most)) }
 
 // hasUninitializedNodes reports whether a cloud provider's taint keeps pods off some nodes, or will.
 func (p *addonPlanner) hasUninitializedNodes() bool {

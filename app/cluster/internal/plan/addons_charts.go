@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -128,7 +129,7 @@ func (p *addonPlanner) whyChart(c *spec.Chart) string {
 		}
 		return ""
 	case r.Status != chart.Deployed:
-		return "its latest revision is " + phases.Foreign(r.Status)
+		return "its latest revision is " + textfile.Foreign(r.Status)
 	case r.ID != c.ID() && r.ID != "":
 		return "the file has another version or other values"
 	}
@@ -169,7 +170,7 @@ func (p *addonPlanner) nodesThatStayDown() (names []string) {
 			return h.Name == name && isRemoved
 		})
 		if chart.Unreachable(p.Now().Nodes[name]) && !leaves {
-			names = append(names, phases.Foreign(name))
+			names = append(names, textfile.Foreign(name))
 		}
 	}
 	return names
@@ -182,10 +183,10 @@ func (p *addonPlanner) takeOverRelease(c *spec.Chart, r chart.Release, installed
 		loss := "another tool has installed a revision that cannot be read"
 		if installed.Version != "" {
 			loss = fmt.Sprintf("another tool has installed %s, and the file has %s",
-				phases.Foreign(installed.Chart+" "+installed.Version), phases.Foreign(c.Version))
+				textfile.Foreign(installed.Chart+" "+installed.Version), textfile.Foreign(c.Version))
 		}
 		if len(installed.Dropped) > 0 {
-			loss += "; these values would go: " + phases.Foreign(report.Names(installed.Dropped, mostKeys))
+			loss += "; these values would go: " + textfile.Foreign(report.Names(installed.Dropped, mostKeys))
 		}
 		if len(installed.Changed) > 0 {
 			loss += "; these would change: " + listKeys(installed.Changed)
@@ -213,18 +214,18 @@ func (p *addonPlanner) checkUnlistedReleases() {
 		for _, c := range p.Spec.Charts {
 			if c.Name == name && releases[c.Namespace+"/"+name].Revision == 0 {
 				p.fail(phases.CodeUnsafe.Fault(p.Spec.Place(&c)+": a release cannot move to another namespace",
-					errors.New("the cluster has "+phases.Foreign(key)), "set namespace: "+phases.Foreign(namespace),
+					errors.New("the cluster has "+textfile.Foreign(key)), "set namespace: "+textfile.Foreign(namespace),
 					"or first remove it: "+uninstallAdvice(name, namespace)))
 			}
 		}
 	}
 	if unrecorded := p.Now().Unrecorded; len(unrecorded) > 0 {
 		p.note("these releases are ignored, because neither the file nor hactl's record of earlier files names them: %s",
-			phases.Foreign(report.Names(unrecorded, report.Most)))
+			textfile.Foreign(report.Names(unrecorded, report.Most)))
 	}
 }
 
 func uninstallAdvice(name, namespace string) string {
 	return advice.On(advice.AnyControlPlane,
-		shell.Quote("helm", "uninstall", phases.Foreign(name), "--namespace", phases.Foreign(namespace)))
+		shell.Quote("helm", "uninstall", textfile.Foreign(name), "--namespace", textfile.Foreign(namespace)))
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -66,7 +66,7 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage step.Stage, patience tim
 			m.From, report.Names(m.Skipped, report.Most))
 	}
 	if err := p.Now().Manifests[m.ID()].Unknown; err != nil {
-		p.postpone(stage.Addon, string(stage.Addon)+" cannot be compared with the cluster", phases.Foreign(err.Error()),
+		p.postpone(stage.Addon, string(stage.Addon)+" cannot be compared with the cluster", textfile.Foreign(err.Error()),
 			"see whether an extension of the API is down: "+advice.On(advice.AnyControlPlane, "kubectl get apiservices"))
 		return
 	}
@@ -177,7 +177,7 @@ func changesOfObjects(m *spec.Manifest, objects, edited []manifest.Object) (list
 		exists[o.Ref()] = true
 	}
 	for _, o := range objects {
-		c := step.Change{Kind: step.Adds, What: phases.Foreign(o.Title()), To: "manifest " + m.ID(), IsObject: true}
+		c := step.Change{Kind: step.Adds, What: textfile.Foreign(o.Title()), To: "manifest " + m.ID(), IsObject: true}
 		if exists[o.Ref()] {
 			c.Kind = step.Alters
 		}

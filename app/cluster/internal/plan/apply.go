@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -233,7 +233,7 @@ func (a *applier) followEncryption(from *config.Cluster) {
 func (a *applier) replaceOutdatedPods() {
 	var stalled string
 	for _, pods := range a.Now().Status.OutdatedPods {
-		what := phases.Foreign("the pods of " + pods.DaemonSet + " are outdated on " + report.Names(pods.Nodes, report.Most))
+		what := textfile.Foreign("the pods of " + pods.DaemonSet + " are outdated on " + report.Names(pods.Nodes, report.Most))
 		if pods.Stalled {
 			stalled = cmp.Or(stalled, what)
 		} else {

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/shared/startup"
@@ -37,7 +38,7 @@ func (a *applier) chooseFounder() {
 			a.fail(phases.CodeUsage.Fault("a cluster is created only if every host is asked", nil, "leave out --limit"))
 		case !h.Role.IsNode(), h.Name == a.lead.Name && began(h):
 		case len(f.Problems) > 0:
-			a.refuse(h, "it may belong to a cluster: "+phases.Foreign(f.Problems[0]),
+			a.refuse(h, "it may belong to a cluster: "+textfile.Foreign(f.Problems[0]),
 				"see there: "+advice.On(h.Name, "hactl node facts"))
 		case !f.Bare() || f.CACertHash != "" && !a.getsCA(h):
 			a.refuseOrphan(h)

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/rollout"
@@ -45,7 +46,7 @@ func (e *etcdMover) checkMove() {
 	}
 	if unlisted := e.unlistedEndpoints(); len(unlisted) > 0 {
 		e.fail(phases.CodeUnsafe.Fault("the file has stacked etcd, and the cluster uses etcd hosts that it does not list",
-			errors.New("the file may be from before a move: "+phases.Foreign(report.Names(unlisted, report.Most))),
+			errors.New("the file may be from before a move: "+textfile.Foreign(report.Names(unlisted, report.Most))),
 			"add them with role: etcd, and remove the section etcd",
 			"to move etcd to the control planes, also give them absent: true"))
 	}
@@ -157,8 +158,8 @@ func (e *etcdMover) checkMembersListed() {
 		if h, listed := e.HostOfMember(m); listed && (h.Role == spec.Etcd || h.Role == spec.ControlPlane) {
 			continue
 		}
-		e.fail(phases.CodeUnsafe.Fault("the etcd member "+phases.Foreign(m.Title())+" would stay outside the move",
-			errors.New("no control plane or etcd host of the file has its address "+phases.Foreign(m.Address)),
+		e.fail(phases.CodeUnsafe.Fault("the etcd member "+textfile.Foreign(m.Title())+" would stay outside the move",
+			errors.New("no control plane or etcd host of the file has its address "+textfile.Foreign(m.Address)),
 			"if its machine is no node, add that with role: etcd and absent: true",
 			"otherwise stop its service, take it out of etcd.external.endpoints, and remove it with the etcdctl of its installer"))
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -101,7 +101,7 @@ func (a *applier) livesElsewhere(h spec.Host) bool {
 }
 
 func (a *applier) refuseElsewhere(h spec.Host) {
-	address := phases.Foreign(a.Nodes[h.Name].Address)
+	address := textfile.Foreign(a.Nodes[h.Name].Address)
 	a.refuse(h, "the cluster's Node of this name is Ready, and has the address "+address,
 		"in the file, give the host at "+h.Address.String()+" address: "+address,
 		"if that machine has just been lost, wait a minute and run the same command again")

@@ -9,7 +9,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // restoreNodeDNS adds the stage for the DNS pods of the nodes, if these are not as fast failover asks for, or
@@ -28,7 +28,7 @@ func (a *applier) restoreNodeDNS() {
 	var reason string
 	switch {
 	case len(dns.Differences) > 0:
-		reason = phases.Foreign(dns.Differences[0])
+		reason = textfile.Foreign(dns.Differences[0])
 	case isFast && leftOut != failover.WhyNoDNS(cluster, len(a.Nodes)):
 		reason = cmp.Or(leftOut, "the cluster is small enough for them again")
 	}
@@ -53,7 +53,7 @@ func (a *applier) restoreNodeDNS() {
 func (a *applier) noteDNSCollisions(dns *nodeinfo.NodeDNS) {
 	origin := advice.Origin{Speaker: a.lead.Name, ControlPlanes: []string{a.lead.Name}}
 	for _, c := range dns.Collisions {
-		what := phases.Foreign(c.What) + "; " + phases.Foreign(c.Effect)
+		what := textfile.Foreign(c.What) + "; " + textfile.Foreign(c.Effect)
 		if !dns.Installed {
 			what = failover.NoDNS(what)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -192,7 +192,7 @@ func (r *remover) checkForeignMembers() {
 				"first take etcd over, without absent: true; see: hactl help kubeadm.md take-over-a-kubespray-cluster")
 		case r.Lost(h) && (f == nil || f.Bare()):
 			r.skip("the etcd member of "+h.Name+" keeps its vote", "another installer has set it up",
-				"remove the member "+phases.Foreign(m.ID)+" with the etcdctl of that installer")
+				"remove the member "+textfile.Foreign(m.ID)+" with the etcdctl of that installer")
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/podparts"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -80,7 +80,7 @@ func (u *softwareUpdater) whyUpdate(h spec.Host, due nodeinfo.Versions) string {
 	drains := ""
 	for _, name := range slices.Sorted(maps.Keys(due)) {
 		from := u.Facts(h).Software[name].Version
-		has = append(has, name+" "+cmp.Or(phases.Foreign(from), "that does not run"))
+		has = append(has, name+" "+cmp.Or(textfile.Foreign(from), "that does not run"))
 		if len(u.Nodes) > 1 && prepare.NeedsDrain(name, from, due[name]) {
 			drains = ", and is drained for another minor version"
 		}
@@ -115,7 +115,7 @@ func (u *softwareUpdater) updateFlannel() {
 	case !keepsVersion:
 		s := u.flannelUpdate(want).Also(step.NeedsRelease, step.VersionOf(nodeinfo.Flannel, want))
 		u.add(step.Stage{Name: "update flannel", Pace: step.Serial},
-			task(u.lead, "the cluster has flannel "+phases.Foreign(have), s))
+			task(u.lead, "the cluster has flannel "+textfile.Foreign(have), s))
 	case c.FlannelRestarting || !c.FlannelUpdating:
 		u.guardFlannel(have)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -53,7 +54,7 @@ func (b *builder) spareBadWorkers() (aside []*verify.Violation) {
 	rolled := b.rolled()
 	for _, h := range b.badWorkers() {
 		if rolled[h.Name] && !slices.Contains(b.options.Named, h.Name) {
-			aside = append(aside, verify.Violates(h.Name, "it was not Ready before this run", errors.New(phases.Foreign(b.Nodes[h.Name].Reason)),
+			aside = append(aside, verify.Violates(h.Name, "it was not Ready before this run", errors.New(textfile.Foreign(b.Nodes[h.Name].Reason)),
 				"repair it: "+diagnosis.RepairCommand+" --limit "+h.Name, "a later run brings it up to date; to try it as it is, add: --limit "+h.Name))
 		}
 	}
@@ -81,6 +82,6 @@ func (b *builder) checkRoom() {
 func (b *builder) leaveBehind(change, command string) {
 	if unlisted := b.unlisted(); len(unlisted) > 0 {
 		b.caveat(fmt.Sprintf("%s does not reach %s, which the file does not list; %s",
-			change, phases.Foreign(report.Names(unlisted, report.Most)), advice.AfterLogin(command)))
+			change, textfile.Foreign(report.Names(unlisted, report.Most)), advice.AfterLogin(command)))
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/rollout"
 )
 
@@ -32,9 +32,9 @@ const unset = "(default)"
 
 func changeOfValue(setting string, v nodeinfo.Value) step.Change {
 	if v.MayBeSecret(setting) {
-		return step.Altered(phases.Foreign(setting), "", "")
+		return step.Altered(textfile.Foreign(setting), "", "")
 	}
-	return step.Altered(phases.Foreign(setting), phases.Foreign(cmp.Or(v.From, unset)), phases.Foreign(cmp.Or(v.To, unset)))
+	return step.Altered(textfile.Foreign(setting), textfile.Foreign(cmp.Or(v.From, unset)), textfile.Foreign(cmp.Or(v.To, unset)))
 }
 
 // changesOfHost returns the changes that node configure would make.
@@ -42,7 +42,7 @@ func (b *builder) changesOfHost(h spec.Host) (list []step.Change) {
 	const most = 100
 	settings := b.Facts(h).Settings
 	for _, what := range settings.Changes[:min(len(settings.Changes), most)] {
-		change := step.Altered(phases.Foreign(what), "", "")
+		change := step.Altered(textfile.Foreign(what), "", "")
 		if value, isKnown := settings.Values[what]; isKnown {
 			change = changeOfValue(what, value)
 		}
@@ -54,7 +54,7 @@ func (b *builder) changesOfHost(h spec.Host) (list []step.Change) {
 // changeOfFlags returns the change of a timer, with the flags that differ.
 func changeOfFlags(what string, have, want []string) step.Change {
 	only := func(flags, others []string) string {
-		return phases.Foreign(strings.Join(where(flags, func(flag string) bool {
+		return textfile.Foreign(strings.Join(where(flags, func(flag string) bool {
 			return !slices.Contains(others, flag) && strings.Contains(flag, "=") && !nodeinfo.MayHaveLogin(flag)
 		}), " "))
 	}

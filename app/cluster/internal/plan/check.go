@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -43,7 +44,7 @@ func (b *builder) misdescribed() (found []*verify.Violation) {
 			found = append(found, verify.Violates(h.Name, what, nil, fixes...))
 		}
 		differs := func(what, field, value string) {
-			refuse(what, fmt.Sprintf("in the file, give the host at %s %s: %s", h.Address, field, phases.Foreign(value)),
+			refuse(what, fmt.Sprintf("in the file, give the host at %s %s: %s", h.Address, field, textfile.Foreign(value)),
 				"to change a node, then apply it with absent: true, and add it again")
 		}
 		// Clones of an image often share the machine ID, and containers the boot ID.
@@ -56,7 +57,7 @@ func (b *builder) misdescribed() (found []*verify.Violation) {
 		case hasTwin:
 			refuse("it is the same machine as "+twin.Name, advice.SameMachine()...)
 		case !slices.Contains(f.Addresses, h.Address.String()):
-			refuse(fmt.Sprintf("it has no address %s, only %s", h.Address, phases.Foreign(strings.Join(f.Addresses, ", "))),
+			refuse(fmt.Sprintf("it has no address %s, only %s", h.Address, textfile.Foreign(strings.Join(f.Addresses, ", "))),
 				"set address to its own; one behind NAT belongs in the field ssh")
 		case inUse && f.NodeName != h.Name && b.answersAs(f.NodeName):
 			refuse("it is a clone of "+f.NodeName+": both hosts answer under that name",
@@ -66,14 +67,14 @@ func (b *builder) misdescribed() (found []*verify.Violation) {
 			refuse("it has joined as "+f.NodeName+", for which the file has another address",
 				"in the file, exchange the addresses of "+h.Name+" and "+f.NodeName+", or correct them")
 		case inUse && string(f.Role) != string(h.Role):
-			differs(fmt.Sprintf("its role is %s, not %s", phases.Foreign(string(f.Role)), h.Role), "role", string(f.Role))
+			differs(fmt.Sprintf("its role is %s, not %s", textfile.Foreign(string(f.Role)), h.Role), "role", string(f.Role))
 		case inUse && f.NodeName != "" && f.NodeName != h.Name:
-			differs("it has joined under the name "+phases.Foreign(f.NodeName), "name", f.NodeName)
+			differs("it has joined under the name "+textfile.Foreign(f.NodeName), "name", f.NodeName)
 		case former.IsValid() && b.Intent != view.Relocate:
 			found = append(found, verify.Violates(h.Name, "it has moved from "+former.String(), nil, diagnosis.FollowMove(h, former)...))
 		case inUse && !former.IsValid() && f.Address != "" && !slices.Contains(strings.Split(f.Address, ","), h.Address.String()):
 			first, _, _ := strings.Cut(f.Address, ",")
-			differs("it has joined with the address "+phases.Foreign(f.Address), "address", first)
+			differs("it has joined with the address "+textfile.Foreign(f.Address), "address", first)
 		case b.State.Cluster != nil && b.State.Cluster.Nodes[h.Name].Annotations[clusterAPIOwner] != "":
 			found = append(found, verify.Violates(h.Name, "Cluster API manages its Node", nil, "remove "+h.Name+" from the file"))
 		}
@@ -102,7 +103,7 @@ func (b *builder) checkSame(what string, value func(*view.HostState) string, fix
 	}
 	var groups []error
 	for _, v := range slices.Sorted(maps.Keys(hosts)) {
-		groups = append(groups, fmt.Errorf("%s: %s %s", report.Names(hosts[v], report.Most), what, phases.Foreign(v)))
+		groups = append(groups, fmt.Errorf("%s: %s %s", report.Names(hosts[v], report.Most), what, textfile.Foreign(v)))
 	}
 	b.fail(phases.CodeUnsafe.Fault("the hosts belong to different clusters", errors.Join(groups...),
 		append(fixes, "remove the wrong hosts from the file, or reset them: "+advice.On(advice.SomeHost, "hactl reset"))...))
@@ -161,7 +162,7 @@ func Unready(s *health.Status) []string {
 	}
 	note := "not Ready: " + report.Names(names, report.Most)
 	if distinct := slices.Compact(reasons); len(distinct) == 1 && distinct[0] != "" {
-		note += " (" + phases.Foreign(distinct[0]) + ")"
+		note += " (" + textfile.Foreign(distinct[0]) + ")"
 	}
 	return []string{note}
 }

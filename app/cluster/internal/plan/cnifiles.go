@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -28,7 +28,7 @@ func cniPaths(names []string) string {
 	for _, name := range names {
 		paths = append(paths, path.Join(cnifiles.Dir, name))
 	}
-	return phases.Foreign(strings.Join(paths, " "))
+	return textfile.Foreign(strings.Join(paths, " "))
 }
 
 // noteCNIFiles says what the pod network leaves on hosts that are reset.

@@ -8,7 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -89,7 +89,7 @@ func (b *builder) awaitRemembered() {
 	if b.regardless() {
 		await = await.With("--allow-disruption")
 	}
-	reason := "the workloads of " + phases.Foreign(report.Names(slices.Compact(nodes), report.Most)) + " have yet to be seen back"
+	reason := "the workloads of " + textfile.Foreign(report.Names(slices.Compact(nodes), report.Most)) + " have yet to be seen back"
 	b.add(step.Stage{Name: "wait for workloads", Pace: step.Serial}, task(b.lead, reason, await))
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -27,7 +27,7 @@ func (b *builder) writeFiles(h spec.Host) (steps []step.Step) {
 		if f.Files[file.To] == file.SHA256 || len(f.Readers[file.To]) > 0 {
 			if mode := fmt.Sprintf("%04o", file.Mode); file.Mode != 0 && f.Files[file.To] != "" && f.Modes[file.To] != mode {
 				steps = append(steps, command(h, "chmod", mode, file.To).does(step.WritesFiles).
-					Changing(step.Altered("mode of "+file.To, phases.Foreign(f.Modes[file.To]), mode).On(h.Name)))
+					Changing(step.Altered("mode of "+file.To, textfile.Foreign(f.Modes[file.To]), mode).On(h.Name)))
 			}
 			continue
 		}
@@ -70,7 +70,7 @@ func (b *builder) reloadTask(h spec.Host) step.Task {
 	}
 	if len(paths) > 0 {
 		slices.Sort(readers)
-		t.Reason = "new content for " + phases.Foreign(report.Names(slices.Compact(readers), report.Most))
+		t.Reason = "new content for " + textfile.Foreign(report.Names(slices.Compact(readers), report.Most))
 		t.Steps = append(t.Steps, b.reload(h, paths...)...)
 	}
 	return t

@@ -10,8 +10,8 @@ import (
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/podparts"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/internal/vxlanguard"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 )
 
@@ -42,7 +42,7 @@ func (u *softwareUpdater) withGuard(s step.Step) step.Step {
 		s = s.Changing(step.Change{Kind: step.Adds, What: "rule for flannel's tunnel", To: "admits only the nodes, once they are heard"})
 	}
 	if routes := u.dueRoutes(); routes != "" {
-		from := cmp.Or(phases.Foreign(string(have.Routes)), "anyone")
+		from := cmp.Or(textfile.Foreign(string(have.Routes)), "anyone")
 		s = s.With(routesFlag, string(routes))
 		s = s.Changing(step.Change{Kind: step.Alters, What: "routes to pods and ClusterIPs from outside", From: from, To: string(routes)})
 	}
@@ -59,7 +59,7 @@ func (u *softwareUpdater) guardFlannel(version string) {
 		return
 	}
 	if err := (nodeinfo.Versions{}).Set(nodeinfo.Flannel, version); err != nil {
-		why := "its image has the tag " + phases.Foreign(version)
+		why := "its image has the tag " + textfile.Foreign(version)
 		if changesRoutes {
 			u.skip("flannel cannot follow routeToPodsFrom", why, "name a version of flannel in software")
 		} else {

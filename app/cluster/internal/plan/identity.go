@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -96,8 +97,8 @@ func (b *builder) checkDescribed() {
 	mayMove := b.Intent == view.Converge || b.Intent == view.Rescue || b.Intent == view.Relocate || file.ControlPlaneEndpoint.IsZero()
 	switch endpoint := b.EndpointOf(file).String(); {
 	case named && id.Name != "" && id.Name != file.Name:
-		b.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("the hosts belong to the cluster %q, but the file describes %q", phases.Foreign(id.Name), file.Name),
-			nil, wrongHosts, "if this is the cluster that you mean, set clusterName: "+phases.Foreign(id.Name)))
+		b.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("the hosts belong to the cluster %q, but the file describes %q", textfile.Foreign(id.Name), file.Name),
+			nil, wrongHosts, "if this is the cluster that you mean, set clusterName: "+textfile.Foreign(id.Name)))
 	case !mayMove && id.Endpoint != "" && id.Endpoint != endpoint:
 		b.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("the cluster on these hosts has the endpoint %s, but the file has %s", id.Endpoint, endpoint),
 			nil, wrongHosts, "if this is the cluster that you mean, set controlPlaneEndpoint: "+id.Endpoint))

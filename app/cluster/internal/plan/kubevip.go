@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/internal/holders"
 	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -72,7 +73,7 @@ func (b *builder) noteAddressMoves() {
 			continue
 		}
 		b.note("%s moves %s to another host before the API server of its holder stops, which is now %s; "+
-			"each move interrupts the API for up to about %d s", kubevip.Name, k.Address(), phases.Foreign(k.Node), k.HandoverSeconds)
+			"each move interrupts the API for up to about %d s", kubevip.Name, k.Address(), textfile.Foreign(k.Node), k.HandoverSeconds)
 	}
 }
 

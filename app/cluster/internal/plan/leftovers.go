@@ -7,6 +7,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -37,7 +38,7 @@ func (p *addonPlanner) nameLeftovers() {
 	}
 	for _, path := range left.Settled.Unitemized {
 		p.Left = append(p.Left, phases.Finding{
-			What: "the manifest " + phases.Foreign(path) + " is not in the file any more, and its objects stay",
+			What: "the manifest " + textfile.Foreign(path) + " is not in the file any more, and its objects stay",
 			Why:  "the hactl that applied it has recorded neither their names, nor whether they were handed over",
 			Fix:  nodeinfo.Words("look them up in its last version, and delete the objects that nothing needs"),
 		})
@@ -45,7 +46,7 @@ func (p *addonPlanner) nameLeftovers() {
 }
 
 func (p *addonPlanner) leftRelease(r spec.InstalledRelease) phases.Finding {
-	key := phases.Foreign(r.Key())
+	key := textfile.Foreign(r.Key())
 	f := phases.Finding{
 		What:  "the release " + key + " is not in the file any more, and stays",
 		Fix:   nodeinfo.Words(ifCurrent + uninstallAdvice(r.Name, r.Namespace)),
@@ -70,7 +71,7 @@ func (p *addonPlanner) leftRelease(r spec.InstalledRelease) phases.Finding {
 }
 
 func (p *addonPlanner) leftObject(l manifest.Live) phases.Finding {
-	title := phases.Foreign(l.Title())
+	title := textfile.Foreign(l.Title())
 	f := phases.Finding{What: title + " is not in the manifests any more, and stays", Thing: title}
 	if dependent := p.dependentOn(l); dependent != "" {
 		f.Why = "deleting it would delete " + dependent + ", which the file still has"
@@ -81,7 +82,7 @@ func (p *addonPlanner) leftObject(l manifest.Live) phases.Finding {
 	f.Why = collateral[l.Kind]
 	f.Fix = nodeinfo.Words(ifCurrent + advice.On(advice.AnyControlPlane, command))
 	if others := l.OtherManagers(FieldManager); f.Why == "" && len(others) > 0 {
-		f.Why = "others have set fields of it too, and may need it: " + phases.Foreign(report.Names(others, report.Most))
+		f.Why = "others have set fields of it too, and may need it: " + textfile.Foreign(report.Names(others, report.Most))
 	}
 	return f
 }
@@ -90,7 +91,7 @@ func (p *addonPlanner) leftObject(l manifest.Live) phases.Finding {
 func (p *addonPlanner) dependentOn(l manifest.Live) string {
 	for _, m := range p.Spec.AllManifests() {
 		if i := slices.IndexFunc(m.Objects, l.Holds); i >= 0 {
-			return phases.Foreign(m.Objects[i].Title())
+			return textfile.Foreign(m.Objects[i].Title())
 		}
 	}
 	for _, c := range p.Spec.Charts {

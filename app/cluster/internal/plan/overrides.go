@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // ConfigMaps are those in kube-system that have the cluster's configuration. Each has it under
@@ -26,7 +26,7 @@ func (b *builder) override(format string, args ...any) {
 func (b *builder) managerOf(kind, name string, field ...string) string {
 	for _, l := range b.Now().Managed {
 		if l.Kind == kind && l.Name == name {
-			return phases.Foreign(l.Manager(field...))
+			return textfile.Foreign(l.Manager(field...))
 		}
 	}
 	return ""

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/podparts"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
@@ -37,7 +38,7 @@ func (b *builder) hasNoPolicyChoice() bool {
 // otherEnforcer names what enforces NetworkPolicies in place of hactl's controller, or will.
 func (b *builder) otherEnforcer() string {
 	if running := b.Now().Status.PolicyEnforcer; running != "" {
-		return "DaemonSet " + phases.Foreign(running)
+		return "DaemonSet " + textfile.Foreign(running)
 	}
 	return b.Spec.ListedEnforcer()
 }
@@ -243,9 +244,9 @@ func (a *applier) updateController() {
 		return
 	}
 	if have != want && a.Spec.BundleLacksPolicies {
-		a.skipForBundle("the cluster keeps kube-router " + phases.Foreign(have))
+		a.skipForBundle("the cluster keeps kube-router " + textfile.Foreign(have))
 		return
 	}
 	s := a.partUpdate(podparts.Policies, want).Also(step.NeedsRelease, step.VersionOf(nodeinfo.KubeRouter, want))
-	a.addPolicyStage(task(a.lead, "the cluster has kube-router "+phases.Foreign(have), s))
+	a.addPolicyStage(task(a.lead, "the cluster has kube-router "+textfile.Foreign(have), s))
 }

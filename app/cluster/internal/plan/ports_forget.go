@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -58,7 +59,7 @@ func (a *applier) checkNodesHaveLeft(port uint16) {
 			"if that keeps the port: hactl help configuration.md nodes-use-an-old-address"}
 	}
 	a.fail(phases.CodeUnsafe.Fault(fmt.Sprint("nodes may still use port ", port),
-		errors.New("these have not followed: "+phases.Foreign(report.Names(users, report.Most))), fixes...))
+		errors.New("these have not followed: "+textfile.Foreign(report.Names(users, report.Most))), fixes...))
 }
 
 // isBalancedAt reports whether a URL may lead to a load balancer's port, under whatever name. A node's own balancer and

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -133,7 +134,7 @@ func (p *preparer) noteUnbundledFlannel(h spec.Host) {
 	isBundled := slices.Contains(bundled, podnetwork.VersionOf(image)) || slices.Contains(p.Spec.Software.Images, image)
 	if image != "" && len(bundled) > 0 && !isBundled {
 		p.note("%s must pull %s, which the bundle lacks; if it is offline, make a new bundle, or set software: {flannel: %s}",
-			h.Name, phases.Foreign(image), bundled[len(bundled)-1])
+			h.Name, textfile.Foreign(image), bundled[len(bundled)-1])
 	}
 }
 
@@ -148,7 +149,7 @@ func (p *preparer) harmlessSettings(h spec.Host) string {
 		p.skip("the settings of "+h.Name+" are not known", fault.Error(), fault.Fixes.Texts()...)
 	case f.Settings != nil:
 		for _, note := range f.Settings.Notes[:min(len(f.Settings.Notes), report.Most)] {
-			p.note("%s: %s", h.Name, phases.Foreign(note))
+			p.note("%s: %s", h.Name, textfile.Foreign(note))
 		}
 		if dir := p.Spec.Settings(h).PatchesDir; f.Settings.OldPatches {
 			p.skip(h.Name+" has other patches than those in "+dir, "a joined node keeps its patches",

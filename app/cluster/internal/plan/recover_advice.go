@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -120,7 +121,7 @@ func (m Members) finish(run *nodeinfo.Recovery) nodeinfo.Action {
 	case run.Kind == nodeinfo.Rollback && m.oldMajority(run) != nil:
 		command = rollBackCommand
 	case len(run.Arguments) > 0:
-		command += " " + phases.Foreign(shell.Quote(run.Arguments...))
+		command += " " + textfile.Foreign(shell.Quote(run.Arguments...))
 	case run.Kind == nodeinfo.GoingBack && chosen == nil:
 		command += " --snapshot FILE " + allowDataLoss
 	case run.Began.IsZero() && run.Kind != nodeinfo.EndOfSplit && chosen == nil:

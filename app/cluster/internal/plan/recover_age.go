@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -113,7 +114,7 @@ func (r *recoverer) noteUncompared() {
 	isOwn := func(s snapshot.Stored) bool { return s.ClusterID == r.Facts(r.lead).Etcd.ClusterID }
 	switch {
 	case r.State.Unlisted != nil:
-		why := phases.Foreign(failure.AsFault(r.State.Unlisted).What)
+		why := textfile.Foreign(failure.AsFault(r.State.Unlisted).What)
 		r.note("a newer snapshot may exist, because not all could be listed (%s)"+look, why)
 	case r.Facts(r.lead).Etcd.Extent == nil && slices.ContainsFunc(r.State.Snapshots, isOwn):
 		r.note("a stored snapshot may be newer, because the revision of %s cannot be read"+look, r.lead.Name)

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -134,7 +135,7 @@ func (r *recoverer) refuseRollback(run *nodeinfo.Recovery, what string) {
 		fixes = append(fixes, r.etcd.finish(run))
 	}
 	for _, name := range r.etcd.saved(run) {
-		fixes = append(fixes, nodeinfo.Say("to get the data from before the recovery back"+restoreSaved(phases.Foreign(name), ", with its key if it has one")))
+		fixes = append(fixes, nodeinfo.Say("to get the data from before the recovery back"+restoreSaved(textfile.Foreign(name), ", with its key if it has one")))
 	}
 	if len(fixes) == 0 {
 		fixes = append(fixes, nodeinfo.Operator.Run("see which snapshots the hosts have", "hactl cluster snapshot list"))

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -211,7 +212,7 @@ func (r *recoverer) describeUnreached() {
 	case r.seen.State.Cluster == nil:
 		r.Consequences = append(r.Consequences, warning+"a node that the file does not list; without the API, hactl cannot name those")
 	case len(r.unlistedNodes()) > 0:
-		unlisted := phases.Foreign(report.Names(r.unlistedNodes(), report.Most))
+		unlisted := textfile.Foreign(report.Names(r.unlistedNodes(), report.Most))
 		r.Consequences = append(r.Consequences, warning+unlisted+", which the file does not list")
 	}
 }
@@ -271,5 +272,5 @@ func countPods(pods []string) string {
 	if len(pods) == 1 {
 		noun = "pod"
 	}
-	return fmt.Sprintf("%d %s (%s)", len(pods), noun, phases.Foreign(report.Names(slices.Sorted(slices.Values(pods)), mostPods)))
+	return fmt.Sprintf("%d %s (%s)", len(pods), noun, textfile.Foreign(report.Names(slices.Sorted(slices.Values(pods)), mostPods)))
 }

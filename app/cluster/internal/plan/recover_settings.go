@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -107,7 +107,7 @@ func UndoneSettings(s *spec.Spec, before *view.State, restored *config.Cluster) 
 		settings = append(settings, change.Setting)
 	}
 	if len(settings) > 0 {
-		undone := phases.Foreign(report.Names(settings, report.Most))
+		undone := textfile.Foreign(report.Names(settings, report.Most))
 		lines = append(lines, "the snapshot undoes these settings of the file: "+undone+"; to restore them afterwards: hactl cluster apply")
 	}
 	return lines

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -217,7 +218,7 @@ func (r *relocator) checkMoves() {
 		case m.Old.String() == r.Spec.Cluster.ControlPlaneEndpoint.Host:
 			refuse("the file's endpoint has the old address "+m.Old.String(), nil, "in controlPlaneEndpoint, write "+m.New.String())
 		case m.Member && r.answersAt(m.Old):
-			refuse(phases.Foreign(m.Host)+" may be a clone of a machine that still runs",
+			refuse(textfile.Foreign(m.Host)+" may be a clone of a machine that still runs",
 				errors.New("etcd answers at "+m.Old.String()),
 				"if the new machine takes its place, switch the old one off")
 		}

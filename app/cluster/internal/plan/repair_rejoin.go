@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -88,7 +89,7 @@ func (r *repairer) judgeMembers(h spec.Host) error {
 	var down []string
 	for _, m := range r.blockers(h) {
 		if name := r.hostOf(m).Name; name == "" || len(r.damageOf(name)) == 0 {
-			down = append(down, phases.Foreign(cmp.Or(m.Name, m.Address)))
+			down = append(down, textfile.Foreign(cmp.Or(m.Name, m.Address)))
 		}
 	}
 	if len(down) == 0 {

@@ -8,7 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -36,5 +36,5 @@ func (b *builder) setUp(h spec.Host, cluster *config.Cluster) (steps []step.Step
 }
 
 func changesOf(f *view.HostState) string {
-	return phases.Foreign(report.Names(f.Settings.Changes, report.Most))
+	return textfile.Foreign(report.Names(f.Settings.Changes, report.Most))
 }

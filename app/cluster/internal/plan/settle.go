@@ -4,7 +4,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -38,7 +38,7 @@ func (p *settler) plan() {
 	var list []step.Task
 	for _, h := range p.joined(spec.ControlPlane, spec.Worker) {
 		if names := p.Names[h.Name]; len(names) > 0 {
-			list = append(list, task(h, "for "+phases.Foreign(report.Names(names, 3)), p.settle(h)))
+			list = append(list, task(h, "for "+textfile.Foreign(report.Names(names, 3)), p.settle(h)))
 		}
 	}
 	switch {

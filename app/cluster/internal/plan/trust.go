@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // caHash matches the hash of a CA, as in a join command.
@@ -66,7 +66,7 @@ func (b *builder) strangers() (found []*verify.Violation) {
 		case otherCA || otherEtcd:
 			found = append(found, verify.Violates(h.Name, "it belongs to another cluster", nil, "remove "+h.Name+" from the file"))
 		case otherEndpoint: // a change of the endpoint may not have reached it
-			what := "it uses the endpoint " + phases.Foreign(strings.Join(slices.Compact(b.endpointsOf(f)), " and ")) +
+			what := "it uses the endpoint " + textfile.Foreign(strings.Join(slices.Compact(b.endpointsOf(f)), " and ")) +
 				", but the file has " + b.EndpointOf(&b.Spec.Cluster).String()
 			found = append(found, verify.Violates(h.Name, what, nil,
 				"if it belongs to another cluster, remove "+h.Name+" from the file",

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -70,7 +71,7 @@ func (u *upgrader) followNamedEtcd() {
 		return
 	}
 	newest := slices.MaxFunc(others, release.Compare)
-	what := "software.etcd is " + goal + ", and a member runs " + phases.Foreign(newest)
+	what := "software.etcd is " + goal + ", and a member runs " + textfile.Foreign(newest)
 	switch why := u.whyEtcdStays(); {
 	case etcdstep.Minors(goal, newest) > 0:
 		u.fail(phases.CodeUnsafe.Fault(what, errors.New("etcd cannot go back a minor version"), "name the version that runs"))

@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
@@ -95,7 +95,7 @@ func (u *upgrader) fixFlannel() {
 	update := software.flannelUpdate(fixed).Also(step.NeedsRelease, step.VersionOf(nodeinfo.Flannel, fixed))
 	t := task(u.lead, "its update of flannel was interrupted", append(pulls, update)...)
 	if !wasInterrupted {
-		t.Reason = "the cluster has flannel " + phases.Foreign(have) + ", with a known flaw"
+		t.Reason = "the cluster has flannel " + textfile.Foreign(have) + ", with a known flaw"
 		t.Undo = []step.Step{software.flannelUpdate(have)}
 		t.Canary = true
 	}

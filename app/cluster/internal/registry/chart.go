@@ -50,7 +50,7 @@ func (c *Client) Chart(ctx context.Context, ch *spec.Chart) ([]byte, error) {
 		err = chart.CheckArchive(d.archive, ch.Version)
 	}
 	if err != nil {
-		return nil, phases.CodePreflight.Fault(fmt.Sprintf("%s: cannot get %s %s", c.spec.Place(ch), ch.Reference, ch.Version), errors.New(phases.Foreign(err.Error())),
+		return nil, phases.CodePreflight.Fault(fmt.Sprintf("%s: cannot get %s %s", c.spec.Place(ch), ch.Reference, ch.Version), errors.New(textfile.Foreign(err.Error())),
 			"check its name and version, and that your machine reaches the server",
 			"for a private one, add its host to registries, with caFile and loginFile")
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/release/options"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -63,7 +64,7 @@ func (s Settings) Removed(from, to string) error {
 	var errs []error
 	refuse := func(what string) {
 		errs = append(errs, phases.CodePreflight.Fault(
-			fmt.Sprintf("%s %s does not start with %s in %s", s.Component, to, phases.Foreign(what), s.Place), nil,
+			fmt.Sprintf("%s %s does not start with %s in %s", s.Component, to, textfile.Foreign(what), s.Place), nil,
 			"remove it there, and from the cluster's configuration if that has it"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Flags)) {

@@ -15,7 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -184,18 +184,18 @@ func (d *Diagnosis) OfHost(h spec.Host) (list []nodeinfo.Damage) {
 func Printable(d nodeinfo.Damage) nodeinfo.Damage {
 	lines := func(list []string) (plain []string) {
 		for _, line := range list[:min(len(list), mostLines)] {
-			plain = append(plain, phases.Foreign(line))
+			plain = append(plain, textfile.Foreign(line))
 		}
 		return plain
 	}
-	d.Thing = phases.Foreign(d.Thing)
-	d.Condition = nodeinfo.Condition(phases.Foreign(string(d.Condition)))
+	d.Thing = textfile.Foreign(d.Thing)
+	d.Condition = nodeinfo.Condition(textfile.Foreign(string(d.Condition)))
 	d.Evidence = lines(d.Evidence)
 	d.Tried = lines(d.Tried)
 	d.Breaks = lines(d.Breaks)
 	d.Fix = slices.Clone(d.Fix[:min(len(d.Fix), mostLines)])
 	for i, a := range d.Fix {
-		d.Fix[i].Text = phases.Foreign(a.Text)
+		d.Fix[i].Text = textfile.Foreign(a.Text)
 	}
 	d.Remedies = where(d.Remedies[:min(len(d.Remedies), mostLines)], func(r nodeinfo.Remedy) bool { return r.Text() != "" })
 	return d
@@ -223,7 +223,7 @@ func (d *Diagnosis) lostFiles(h spec.Host) (list []nodeinfo.Damage) {
 		list = append(list, nodeinfo.Damage{
 			Node: h.Name, Kind: nodeinfo.KindFile, Thing: file.To, Condition: condition,
 			Remedies: []nodeinfo.Remedy{nodeinfo.Supply},
-			Evidence: []string{"it is read by " + phases.Foreign(report.Names(f.Readers[file.To], report.Most))},
+			Evidence: []string{"it is read by " + textfile.Foreign(report.Names(f.Readers[file.To], report.Most))},
 		})
 	}
 	return list

@@ -9,7 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -86,7 +86,7 @@ func (a *applications) mayChange(d nodeinfo.Drain, w nodeinfo.Workload) bool {
 	if !(lacksNode && a.moreRoom || w.Obstacle == nodeinfo.Refused && a.newAddons) {
 		return false
 	}
-	switch title := phases.Foreign(w.Title()); {
+	switch title := textfile.Foreign(w.Title()); {
 	case d.Blocks(w):
 		a.note("unless the earlier steps change it, the drain of %s stops for %s: %s", d.Node, title, w.Detail)
 	case w.Down():
@@ -108,7 +108,7 @@ func (a *applications) judgeVolumes(d nodeinfo.Drain) {
 	}
 	a.judged[d.Node] = true
 	for _, v := range d.Volumes {
-		volume := phases.Foreign(fmt.Sprintf("the volume %s of the claim %s", v.Name, v.Claim))
+		volume := textfile.Foreign(fmt.Sprintf("the volume %s of the claim %s", v.Name, v.Claim))
 		if slices.Contains(a.Consent.Lost, d.Node) {
 			step.AddCaveat(a.plan, d.Node+" had the only copy of "+volume+"; restore its data, or delete the claim")
 		} else {

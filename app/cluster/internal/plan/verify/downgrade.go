@@ -14,7 +14,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -35,7 +35,7 @@ func (f *forecast) noteDowngrade(s step.Step) {
 
 // noteVersion leaves out what follows from another line: the hosts of a new cluster, and the components of an upgrade.
 func (f *forecast) noteVersion(host, program string, d downgrade) {
-	c := step.Altered(program, phases.Foreign(d.from), d.to)
+	c := step.Altered(program, textfile.Foreign(d.from), d.to)
 	_, isPart := podparts.Named(program)
 	isWholeCluster := program == step.ProgramCluster || isPart || strings.HasPrefix(program, step.ProgramChart)
 	switch {
@@ -110,7 +110,7 @@ func isLower(d downgrade) bool {
 
 func (f *forecast) downgrades() (list []string) {
 	for d, hosts := range f.lowered {
-		list = append(list, fmt.Sprintf("%s goes from %s back to %s on %s", d.program, phases.Foreign(d.from), d.to,
+		list = append(list, fmt.Sprintf("%s goes from %s back to %s on %s", d.program, textfile.Foreign(d.from), d.to,
 			report.Names(slices.Sorted(slices.Values(hosts)), report.Most)))
 	}
 	slices.Sort(list)

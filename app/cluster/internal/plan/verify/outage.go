@@ -7,7 +7,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -44,7 +44,7 @@ func (f *forecast) refuses(v survival.Verdict) bool {
 func (f *forecast) quorumFault(host, what string, v survival.Verdict, lastFix string) *Violation {
 	var fixes []string
 	for _, link := range f.etcd.BrokenLinks() {
-		fixes = append(fixes, phases.Foreign(link.Fix()))
+		fixes = append(fixes, textfile.Foreign(link.Fix()))
 	}
 	var silent []string
 	for _, m := range f.etcd.Members {
@@ -60,7 +60,7 @@ func (f *forecast) quorumFault(host, what string, v survival.Verdict, lastFix st
 		why += "; no answer from " + report.Names(silent, report.Most)
 		fixes = append(fixes, seeStatus)
 	}
-	return Violates(host, what, errors.New(phases.Foreign(why)), append(fixes, lastFix)...)
+	return Violates(host, what, errors.New(textfile.Foreign(why)), append(fixes, lastFix)...)
 }
 
 // checkOutage refuses a restart for which no other host stands in.
@@ -91,7 +91,7 @@ func (f *forecast) checkOutage(s step.Step) *Violation {
 	case v.Need == survival.Endpoint:
 		return Violates(s.Host, "no other host can serve the endpoint "+f.endpoint.String()+" while it "+verb, nil, f.fixesOf(v, AllowOutageFix)...)
 	default:
-		return Violates(s.Host, "the API would stop while it "+verb, errors.New(phases.Foreign(v.Why)), f.fixesOf(v, AllowOutageFix)...)
+		return Violates(s.Host, "the API would stop while it "+verb, errors.New(textfile.Foreign(v.Why)), f.fixesOf(v, AllowOutageFix)...)
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (f *forecast) withoutQuorum(p survival.Picture) survival.Picture {
 
 func (f *forecast) fixesOf(v survival.Verdict, more ...string) (fixes []string) {
 	for _, fix := range v.Fixes {
-		fixes = append(fixes, phases.Foreign(fix))
+		fixes = append(fixes, textfile.Foreign(fix))
 	}
 	if len(fixes) > 0 {
 		fixes = append(fixes, "see what is wrong: hactl cluster status")

@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -28,7 +28,7 @@ func (c *checker) foreign(h spec.Host) *Violation {
 	case f.Role == nodeinfo.None && f.LoadBalancer.Enabled && !c.keepsEndpoint(h):
 		if servers := view.ServerAddresses(f.LoadBalancer.Servers); len(servers) > 0 && !slices.ContainsFunc(servers, c.isControlPlane) {
 			return Violates(h.Name, "it is the load balancer of another cluster",
-				fmt.Errorf("its servers are %s", phases.Foreign(report.Names(f.LoadBalancer.Servers, report.Most))),
+				fmt.Errorf("its servers are %s", textfile.Foreign(report.Names(f.LoadBalancer.Servers, report.Most))),
 				leave,
 				"if that cluster is gone, first run there: "+advice.On(h.Name, "systemctl disable --now keepalived haproxy"))
 		}
@@ -40,7 +40,7 @@ func (c *checker) foreign(h spec.Host) *Violation {
 		})
 		if len(strangers) > 0 {
 			return Violates(h.Name, "its etcd serves another cluster",
-				fmt.Errorf("these clients are connected: %s", phases.Foreign(report.Names(strangers, report.Most))),
+				fmt.Errorf("these clients are connected: %s", textfile.Foreign(report.Names(strangers, report.Most))),
 				leave, "if they no longer need it, stop them first")
 		}
 	}

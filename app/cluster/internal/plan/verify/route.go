@@ -14,7 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -107,10 +107,10 @@ func (f *forecast) checkRoutes(t step.Task, s step.Step, before map[string]survi
 
 // cutOff describes the loss of a route, which is the endpoint or else that of some Nodes.
 func (f *forecast) cutOff(h spec.Host, r route, isEndpoint bool) *Violation {
-	users := phases.Foreign(report.Names(f.users(r), report.Most))
+	users := textfile.Foreign(report.Names(f.users(r), report.Most))
 	what := "it would stop serving the endpoint " + r.String()
 	if !isEndpoint {
-		what = "it would stop serving " + phases.Foreign(r.String()) + ", which nodes still use"
+		what = "it would stop serving " + textfile.Foreign(r.String()) + ", which nodes still use"
 	}
 	v := Violates(h.Name, what, errors.New("nothing else there is known to lead to an API server, so these would lose the cluster: "+users))
 	switch {

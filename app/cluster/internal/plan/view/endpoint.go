@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -41,7 +42,7 @@ func DeadEndpoint(s *health.Status) []phases.Finding {
 		return nil
 	}
 	return []phases.Finding{{
-		Code: phases.EndpointDown, What: deadEndpoint, Why: phases.Foreign(e.URL + ": " + string(e.State)),
+		Code: phases.EndpointDown, What: deadEndpoint, Why: textfile.Foreign(e.URL + ": " + string(e.State)),
 		Fix: nodeinfo.Words("see what is wrong: hactl cluster status", "if what has served it is gone, "+survival.LostEndpointFix),
 	}}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/shell"
 )
@@ -101,7 +102,7 @@ func (c *conn) Put(ctx context.Context, f remote.File) error {
 		return remote.ErrFenced
 	}
 	if code != 0 {
-		return phases.CodeFailed.Fault("cannot write "+f.Path, errors.New(phases.Foreign(stderr.String())),
+		return phases.CodeFailed.Fault("cannot write "+f.Path, errors.New(textfile.Foreign(stderr.String())),
 			"check that its file system is writable and has room")
 	}
 	return err
@@ -128,10 +129,10 @@ func (c *conn) becomeRoot(ctx context.Context, password config.Secret) error {
 		why = stderr.String()
 	}
 	if password == "" {
-		return phases.CodePreflight.Fault("cannot become root", errors.New(phases.Foreign(why)), fix)
+		return phases.CodePreflight.Fault("cannot become root", errors.New(textfile.Foreign(why)), fix)
 	}
 	why = strings.ReplaceAll(why, password.Reveal(), password.String())
-	return phases.CodePreflight.Fault("cannot become root", remote.Denied(errors.New(phases.Foreign(why))), fix)
+	return phases.CodePreflight.Fault("cannot become root", remote.Denied(errors.New(textfile.Foreign(why))), fix)
 }
 
 // afterMarker drops everything up to the marker's line. Both to and found may be nil.

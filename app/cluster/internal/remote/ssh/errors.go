@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -58,7 +59,7 @@ func (a attempt) loginError(stdout, stderr string) error {
 	says := func(phrases ...string) bool {
 		for line := range strings.Lines(stderr) {
 			if slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(line, p) }) {
-				why = errors.New(phases.Foreign(line))
+				why = errors.New(textfile.Foreign(line))
 				return true
 			}
 		}
@@ -79,6 +80,6 @@ func (a attempt) loginError(stdout, stderr string) error {
 		return fmt.Errorf("%w: %w", errDropped, why)
 	}
 	// A forced command may name the right user, as cloud-init's does for root.
-	return phases.CodePreflight.Fault("ssh cannot run commands on the host", errors.New(phases.Foreign(stdout+" "+stderr)),
+	return phases.CodePreflight.Fault("ssh cannot run commands on the host", errors.New(textfile.Foreign(stdout+" "+stderr)),
 		a.loginFixes("check ssh.user")...)
 }

@@ -1,10 +1,10 @@
-package phases_test
+package textfile_test
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 func TestForeign(t *testing.T) {
@@ -15,7 +15,7 @@ func TestForeign(t *testing.T) {
 		long[2:]:                      long[2:],
 		long:                          strings.Repeat("ü", 133) + "…" + strings.Repeat("ü", 66),
 	} {
-		if got := phases.Foreign(in); got != want {
+		if got := textfile.Foreign(in); got != want {
 			t.Errorf("Foreign(%q) = %q, want %q", in, got, want)
 		}
 	}
