@@ -30,6 +30,12 @@ quoted  = '$(subst ','\'',$(1))'
 INSTALLED = $(call quoted,$(DESTDIR)$(PREFIX_DIR))
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null)
 LDFLAGS := -s -w -X github.com/hactl/hactl/cmd.version=$(VERSION)
+HURRIED := -X github.com/hactl/hactl/internal/controlplane/restart.hurried=yes
+
+# linkable fails unless each -X among some flags names a variable. The linker would ignore it.
+linkable = for symbol in $(foreach word,$(filter github.com/%,$(1)),$(firstword $(subst =, ,$(word)))); do \
+	$(GO) doc -c -u $${symbol%.*} $${symbol\#\#*.} | grep -q "^var $${symbol\#\#*.} string" || \
+	{ echo "-X $$symbol names no variable"; exit 1; }; done
 # Leaves out the pages of gRPC that show its calls, because hactl serves no pages.
 TAGS    := grpcnotrace
 TOOL    := $(GO) tool -modfile=e2e/toolchain/go.mod
@@ -72,8 +78,8 @@ QUICK   := GOGC=$${GOGC:-400}
 # It therefore misses what yaml/v3 writes into a value, but not what sigs.k8s.io/yaml does.
 RACE    := -race -gcflags=golang.org/x/crypto/scrypt=-race=false -gcflags=go.yaml.in/yaml/...=-race=false
 # The packages in which goroutines meet. make check runs the race detector on these, and make race on all.
-RACED   := ./app/cluster/... ./app/status ./etcd/... ./internal/machinestate ./phases ./phases/addons ./phases/check ./phases/endpoint \
-	./phases/health ./phases/localbalancer ./phases/podnetwork ./phases/port/...
+RACED   := ./app/cluster/... ./app/status ./etcd/... ./internal/machine/machinestate ./internal/workflow ./phases/addons \
+	./phases/health/check ./phases/lb/lbcheck ./phases/health ./phases/lb/localbalancer ./phases/addons/podnetwork ./internal/port/...
 # make test runs these, too. They are slow under the race detector, and repeat code that other tests show it.
 UNRACED := TestReleased.*|TestNoCommandAndNoFix.*|TestNoNodeCommand.*|TestEachDamage.*|TestPairs|TestPairsOfDamage|TestSeededMistakes|TestJoinFailsAtEachChange|TestInterruptedAtEachCommand|TestUpgradeKeepsRandomEdits|TestImportedFileOpensNoLocalFile
 
@@ -81,6 +87,7 @@ help: ## show this help
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
 build: ## build bin/hactl, and bin/hactl-linux-ARCH for hosts that cannot run it; NODES=arm64 chooses those
+	@$(call linkable,$(LDFLAGS) $(HURRIED))
 	@$(QUICK) $(GO) build -ldflags '$(LDFLAGS)' -o bin/hactl ./cmd/hactl
 	@rm -f bin/hactl-linux-*
 	@set -e; for arch in $(NODES); do \
@@ -105,7 +112,7 @@ uninstall: ## remove what make install has installed below PREFIX
 	@[ ! -d $(INSTALLED)/lib/hactl ] || rmdir $(INSTALLED)/lib/hactl
 
 dist: ## build archives, packages, SBOMs and checksums in dist/; PLATFORMS=linux/amd64 builds only one
-	@$(QUICK) GOOS= GOARCH= $(GO) run ./cmd/internal/dist -version '$(VERSION)' -out '$(DIST)' $(PLATFORMS)
+	@$(QUICK) GOOS= GOARCH= $(GO) run ./cmd/dist -version '$(VERSION)' -out '$(DIST)' $(PLATFORMS)
 
 # govulncheck is built for this machine first, because GOOS and GOARCH choose the code that it reads.
 vulncheck: ## fail if hactl calls code with a known vulnerability, on any of the PLATFORMS; needs the Go vulnerability database
@@ -133,9 +140,9 @@ root: linux
 
 compat: ## check that everything in the releases still works; needs no root
 	@$(QUICK) $(GO) test -vet=off -run '^Test(Released|Schema)|^TestScripts$$/^released$$' \
-		./app ./app/cluster ./app/cluster/internal/plan ./app/repair ./cmd ./cmd/config ./cmd/render ./config/kubeadm \
-		./internal/jobstatus ./internal/machinestate ./internal/nodeinfo ./internal/vxlanguard \
-		./phases/prepare ./phases/repair ./phases/rotateca ./phases/shared/drain
+		./app ./app/cluster ./app/cluster/plan ./app/repair ./cmd ./cmd/config ./cmd/render ./config/kubeadm \
+		./internal/machine/jobstatus ./internal/machine/machinestate ./internal/nodeinfo ./internal/addons/vxlanguard \
+		./phases/machine/prepare ./phases/repair ./phases/certs/rotateca ./internal/node/drain
 
 lint: deadcode
 	@echo "go.mod";      $(GO) mod tidy -diff
@@ -146,7 +153,7 @@ lint: deadcode
 # tests import are not read. The exception is package manual, half of which writes docs/commands.md in a test.
 # It reads the code for Linux on any machine, because other systems have stubs in place of much of it.
 # The tool exits with 0 whatever it finds.
-PROGRAMS := ./cmd/... ./internal/release/options/generate
+PROGRAMS := ./cmd/... ./config/release/options/generate
 deadcode:
 	@echo "deadcode"; tool=$$($(TOOL) -n deadcode) && found=$$(GOOS=linux "$$tool" -tags $(TAGS) $(PROGRAMS)) && \
 		! grep -vE '^$$|^cmd/[a-z]+/manual/' <<< "$$found"
@@ -184,7 +191,8 @@ e2e: host build ## the main paths, on real nodes; RUN=TestInit runs one test, an
 
 # With this build, the trial of a new API server takes 10 s instead of 35 s.
 hurried:
-	@$(QUICK) $(GO) build -ldflags '$(LDFLAGS) -X github.com/hactl/hactl/phases/shared/restart.hurried=yes' -o bin/hurried/hactl ./cmd/hactl
+	@$(call linkable,$(HURRIED))
+	@$(QUICK) $(GO) build -ldflags '$(LDFLAGS) $(HURRIED)' -o bin/hurried/hactl ./cmd/hactl
 
 TIERS := HACTL_BINARY=../bin/hurried/hactl $(GO) run ./e2e/internal/tiers
 SOAK   = $(if $(SHARD),$(if $(FAILED),failed,soak) $(SHARD),$(if $(PART),$(if $(FAILED),failed-part,part) $(PART)))

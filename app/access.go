@@ -17,14 +17,15 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -47,9 +48,9 @@ func (m *Machine) OpenAPI(ctx context.Context, server string, a Access) error {
 
 // AwaitAPI is OpenAPI for a command that can do nothing else. While no API server answers, it
 // waits and tells notify: a load balancer that reloads has none for some seconds.
-func (m *Machine) AwaitAPI(ctx context.Context, a Access, notify func(phases.Event)) error {
+func (m *Machine) AwaitAPI(ctx context.Context, a Access, notify func(workflow.Event)) error {
 	var last error
-	err := wait.For(phases.Reporting(ctx, "connect", notify, m.Now), wait.Outage, wait.Condition{
+	err := wait.For(workflow.Reporting(ctx, "connect", notify, m.Now), wait.Outage, wait.Condition{
 		What: "an API server answers", Remote: true,
 		Check: func(ctx context.Context) (bool, string, error) {
 			m.API = m.DialNear(ctx, a.Kubeconfigs)
@@ -66,7 +67,7 @@ func (m *Machine) AwaitAPI(ctx context.Context, a Access, notify func(phases.Eve
 	m.overlayAPI()
 	var timeout *wait.TimeoutError
 	if errors.As(err, &timeout) {
-		return phases.CodeTimeout.Fault(fmt.Sprintf("no API server has answered for %s", wait.Outage), last, a.Silent()...)
+		return faults.CodeTimeout.Fault(fmt.Sprintf("no API server has answered for %s", wait.Outage), last, a.Silent()...)
 	}
 	return a.Explain(err)
 }
@@ -164,32 +165,32 @@ func (a Access) Silent() []string {
 
 // Explain turns an error of the API into a fault with its fixes.
 func (a Access) Explain(err error) error {
-	var fault *phases.Fault
+	var fault *faults.Fault
 	var none *kube.KubeconfigError
 	file := "the kubeconfig " + strings.Join(a.Kubeconfigs, " or ")
 	switch {
 	case err == nil, errors.As(err, &fault):
 		return err
 	case errors.As(err, &none):
-		return phases.CodeUsage.Fault(none.Error(), nil, none.Fix()...)
+		return faults.CodeUsage.Fault(none.Error(), nil, none.Fix()...)
 	case errors.Is(err, fs.ErrPermission):
-		return phases.CodeUsage.Fault("this user may not read "+file, err, "run the same command as root", "or name a kubeconfig of your own: --kubeconfig FILE")
+		return faults.CodeUsage.Fault("this user may not read "+file, err, "run the same command as root", "or name a kubeconfig of your own: --kubeconfig FILE")
 	case apierrors.IsUnauthorized(err):
-		return phases.CodeFailed.Fault("the API server does not accept the credentials of "+file, err, a.orAdmin(
+		return faults.CodeFailed.Fault("the API server does not accept the credentials of "+file, err, a.orAdmin(
 			"if its certificate has expired, renew it on a control-plane node: hactl certs renew admin.conf",
 			"if not, compare the clock of this machine with those of the control planes: date -u")...)
 	case apierrors.IsForbidden(err):
-		return phases.CodeFailed.Fault("the user of "+file+" may not do this", err, a.orAdmin(
+		return faults.CodeFailed.Fault("the user of "+file+" may not do this", err, a.orAdmin(
 			"if it is an administrator's, give these their rights again, on the first control-plane node: hactl init phase upload-config kubeadm --kubeconfig "+nodefiles.Conf("super-admin.conf"))...)
 	case unknownHost(err) != "":
-		return phases.CodeFailed.Fault("cannot resolve "+unknownHost(err)+", the name of the API server in "+file, err,
+		return faults.CodeFailed.Fault("cannot resolve "+unknownHost(err)+", the name of the API server in "+file, err,
 			a.orAdmin("check the name: getent hosts "+unknownHost(err))...)
 	case noProxy(err):
-		return phases.CodeFailed.Fault("the proxy does not answer through which this machine is to reach the API server", err,
+		return faults.CodeFailed.Fault("the proxy does not answer through which this machine is to reach the API server", err,
 			"take the API server out of what goes through it: add its host or address to NO_PROXY",
 			"or correct HTTPS_PROXY")
 	case kube.Unreachable(err), noServer(err):
-		return phases.CodeFailed.Fault("the API server does not answer", err, a.Silent()...)
+		return faults.CodeFailed.Fault("the API server does not answer", err, a.Silent()...)
 	}
 	return a.explainCertificate(file, err)
 }
@@ -203,27 +204,27 @@ func (a Access) explainCertificate(file string, err error) error {
 	var request *url.Error
 	switch {
 	case !errors.As(err, &untrusted) && errors.As(err, &request):
-		return phases.CodeFailed.Fault("no API server could be asked at the address in "+file, err, a.orAdmin(
+		return faults.CodeFailed.Fault("no API server could be asked at the address in "+file, err, a.orAdmin(
 			"check the address",
 			"if a proxy answers in its place, add the host or address to NO_PROXY")...)
 	case untrusted == nil:
 		return err
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return phases.CodeFailed.Fault("the certificate of the API server has expired or is not valid yet", err,
+		return faults.CodeFailed.Fault("the certificate of the API server has expired or is not valid yet", err,
 			"compare the clock of this machine with those of the control planes: date -u",
 			"if the clocks are right, renew it on its control-plane node: hactl certs renew all")
 	case errors.As(err, &name):
-		return phases.CodeFailed.Fault("the certificate of the API server is not valid for the address in "+file, err, a.orAdmin(
+		return faults.CodeFailed.Fault("the certificate of the API server is not valid for the address in "+file, err, a.orAdmin(
 			"use an address that the certificate names",
 			"or add this one: certSANs in the ClusterConfiguration; then, on each control-plane node: hactl certs renew apiserver")...)
 	}
-	return phases.CodeFailed.Fault("the API server shows a certificate that "+file+" does not trust", err,
+	return faults.CodeFailed.Fault("the API server shows a certificate that "+file+" does not trust", err,
 		a.orAdmin("check that the file belongs to this cluster")...)
 }
 
 // ExplainPhase is Explain for the error of a run.
 func (a Access) ExplainPhase(err error) error {
-	var inPhase *phases.PhaseError
+	var inPhase *faults.PhaseError
 	if errors.As(err, &inPhase) {
 		inPhase.Err = a.Explain(inPhase.Err)
 	}
@@ -280,7 +281,7 @@ func (m *Machine) OwnServer(ctx context.Context) (string, error) {
 	for _, component := range staticpods.Components()[1:] {
 		if nodefiles.Any(ctx, m.Host, staticpod.Path(config.ManifestsDir, component)) {
 			_, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, controlplane.APIServer)
-			return "", phases.CodeFailed.Fault("this node is a control plane without a usable manifest of the API server", err,
+			return "", faults.CodeFailed.Fault("this node is a control plane without a usable manifest of the API server", err,
 				"put it back; kubeadm keeps earlier ones below /etc/kubernetes/tmp")
 		}
 	}

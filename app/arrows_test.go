@@ -21,10 +21,10 @@ import (
 // portReads are the methods of the ports that change nothing. A method that
 // is not here counts as one that changes something.
 var portReads = map[string][]string{
-	"phases/port/host": {"ReadFile", "ReadHead", "Stat", "List", "ReadDir", "Open", "MountPoints", "Probe", "Services", "Status"},
-	"phases/port/kube": {"Get", "List", "Watch", "Raw"},
-	"phases/port/cri":  {"Version", "Status", "ImageExists", "Containers", "Logs", "Sandboxes"},
-	"etcd":             {"Members", "Health", "Serves", "Probe", "Count", "Read"},
+	"internal/port/host": {"ReadFile", "ReadHead", "Stat", "List", "ReadDir", "Open", "MountPoints", "Probe", "Services", "Status"},
+	"internal/port/kube": {"Get", "List", "Watch", "Raw"},
+	"internal/port/cri":  {"Version", "Status", "ImageExists", "Containers", "Logs", "Sandboxes"},
+	"etcd":               {"Members", "Health", "Serves", "Probe", "Count", "Read"},
 }
 
 const module = "github.com/hactl/hactl/"
@@ -87,6 +87,11 @@ func typecheck(t *testing.T, fset *token.FileSet) map[string]*types.Info {
 			for _, f := range p.GoFiles {
 				sources[p.ImportPath] = append(sources[p.ImportPath], filepath.Join(p.Dir, f))
 			}
+		}
+	}
+	for port := range portReads {
+		if exports[module+port] == "" {
+			t.Fatalf("there is no port %s", port)
 		}
 	}
 	for _, pkg := range []string{"cmd/bootstrap", "app/bootstrap"} {

@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // Balancing returns the data of phase load-balancer; c is complete.
@@ -26,9 +26,9 @@ func (m *Machine) Balancing(c *config.Init, ask func() kube.API) loadbalancer.On
 
 // BalancingPhase is phase load-balancer of init and join. Before the last step,
 // which starts the unit, its kubeconfig is made.
-func BalancingPhase[S any](view func(*S) *loadbalancer.OnNode, access func(*S) *kubeconfig.Task) phases.Phase[S] {
-	p := phases.Lift(loadbalancer.NodePhase(), view)
-	p.Phases = slices.Insert(p.Phases, len(p.Phases)-1, phases.Lift(kubeconfig.FollowerPhase(), access))
+func BalancingPhase[S any](view func(*S) *loadbalancer.OnNode, access func(*S) *kubeconfig.Task) workflow.Phase[S] {
+	p := workflow.Lift(loadbalancer.NodePhase(), view)
+	p.Phases = slices.Insert(p.Phases, len(p.Phases)-1, workflow.Lift(kubeconfig.FollowerPhase(), access))
 	return p
 }
 

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -19,7 +19,7 @@ func (m *Machine) NoEtcd(ctx context.Context) error {
 	if err != nil || kind == "" {
 		return err
 	}
-	return phases.CodeUsage.Fault("this cluster keeps its data in "+string(kind)+", not in etcd", nil,
+	return faults.CodeUsage.Fault("this cluster keeps its data in "+string(kind)+", not in etcd", nil,
 		"to save the data: hactl datastore dump FILE", "to move it to etcd: hactl datastore migrate --to etcd")
 }
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/defaults/unasked"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/shared/unasked"
+	"github.com/hactl/hactl/phases/certs/autorenew"
 )
 
 // Defaults returns what this machine has of the defaults with a timer, by their names, without those that are missing.

@@ -6,11 +6,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/internal/defaults"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // PreferNewEtcd gives a configuration whose etcd has yet to start the newest patch release in place of kubeadm's,
@@ -64,7 +64,7 @@ func (m *Machine) HasImage(ctx context.Context, image string) bool {
 
 // ObtainImage reports whether the open runtime has an image afterwards or, in a dry run, would try to pull it.
 // A failed pull is a warning.
-func (m *Machine) ObtainImage(ctx context.Context, image string, policy corev1.PullPolicy, notify func(phases.Event)) bool {
+func (m *Machine) ObtainImage(ctx context.Context, image string, policy corev1.PullPolicy, notify func(workflow.Event)) bool {
 	switch {
 	case m.HasImage(ctx, image):
 		return true
@@ -73,14 +73,14 @@ func (m *Machine) ObtainImage(ctx context.Context, image string, policy corev1.P
 	case m.Files != nil:
 		return true
 	}
-	onlyProgress := func(e phases.Event) {
-		if e.Kind == phases.Progress {
+	onlyProgress := func(e workflow.Event) {
+		if e.Kind == workflow.Progress {
 			notify(e)
 		}
 	}
-	list := []phases.Phase[preflight.Task]{preflight.ImagesPhase()}
+	list := []workflow.Phase[preflight.Task]{preflight.ImagesPhase()}
 	task := &preflight.Task{Runtime: m.Runtime, Images: []string{image}}
-	err := phases.Run(ctx, list, task, phases.Options{Notify: onlyProgress, Now: m.Now})
+	err := workflow.Run(ctx, list, task, workflow.Options{Notify: onlyProgress, Now: m.Now})
 	if err != nil {
 		notify(m.Warning("this run goes on without " + image + ": " + textfile.Foreign(WithoutPhase(err).Error())))
 	}

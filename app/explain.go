@@ -13,10 +13,10 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcd/capacity"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/capacity"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // ErrInterrupted is the cause of a context that ends because the user
@@ -28,8 +28,8 @@ type Explanation struct {
 	What  string
 	Phase string
 	Why   string
-	Fix   nodeinfo.Fixes
-	Code  phases.Code
+	Fix   faults.Fixes
+	Code  faults.Code
 	// Reason is a fixed word for errors after which a program can try again later.
 	Reason string
 
@@ -39,41 +39,41 @@ type Explanation struct {
 // Explain splits an error into what is wrong, in which phase, why, how to fix
 // it, and the exit code that it asks for.
 func Explain(err error) Explanation {
-	x := Explanation{Code: phases.CodeFailed, Reason: reasonOf(err)}
-	var inPhase *phases.PhaseError
+	x := Explanation{Code: faults.CodeFailed, Reason: reasonOf(err)}
+	var inPhase *faults.PhaseError
 	if errors.As(err, &inPhase) {
 		x.Phase, err = inPhase.Phase, inPhase.Err
 	}
 	x.What = err.Error()
-	var fault *phases.Fault
+	var fault *faults.Fault
 	if errors.As(err, &fault) {
 		x.What = fault.What
 		if fault.Why != nil {
 			x.Why = fault.Why.Error()
 		}
 	}
-	x.Fix = phases.FixesOf(err)
+	x.Fix = faults.FixesOf(err)
 	if len(x.Fix) == 0 {
-		x.Fix = nodeinfo.Words(diskFix(err)...)
+		x.Fix = faults.Words(diskFix(err)...)
 	}
 	// An API server passes on only the text of etcd's error, and callers take it for a passing one.
 	if strings.Contains(err.Error(), "database space exceeded") && !errors.Is(err, etcd.ErrNoSpace) {
-		x.Fix = phases.FixesOf(capacity.Full())
+		x.Fix = faults.FixesOf(capacity.Full())
 	}
-	var coder interface{ Code() phases.Code }
+	var coder interface{ Code() faults.Code }
 	var invalid *config.InvalidError
 	var unreadable *kubeadm.Error
 	switch {
 	case errors.Is(err, ErrInterrupted) || errors.Is(err, context.Canceled):
-		x.What, x.Why, x.Code = "interrupted", "", phases.CodeInterrupted
-		x.Fix = nodeinfo.Words("run the same command again: finished phases are kept")
+		x.What, x.Why, x.Code = "interrupted", "", faults.CodeInterrupted
+		x.Fix = faults.Words("run the same command again: finished phases are kept")
 	case errors.As(err, &coder):
 		x.Code = coder.Code()
 	case errors.As(err, &invalid):
-		x.Code, x.list = phases.CodeUsage, true
+		x.Code, x.list = faults.CodeUsage, true
 		x.What, x.Fix = problems(invalid.Problems)
 	case errors.As(err, &unreadable):
-		x.Code, x.list = phases.CodeUsage, true
+		x.Code, x.list = faults.CodeUsage, true
 		x.What, x.Fix = problems(unreadable.Problems)
 		if unreadable.More {
 			x.What = "more than " + x.What + "\nand more"
@@ -95,10 +95,10 @@ func reasonOf(err error) string {
 }
 
 // problems shows one problem by itself, several as a list.
-func problems(list []config.Problem) (what string, fix nodeinfo.Fixes) {
+func problems(list []config.Problem) (what string, fix faults.Fixes) {
 	if len(list) == 1 {
 		if list[0].Fix != "" {
-			fix = nodeinfo.Words(list[0].Fix)
+			fix = faults.Words(list[0].Fix)
 		}
 		return where(list[0]) + list[0].What, fix
 	}

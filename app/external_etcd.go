@@ -11,16 +11,16 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/external"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/etcd/external"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // ExternalChecks judge an etcd that others run; there are none where etcd is
 // local. Files returns those of this node, as they are or as they will be; if
 // it fails, another check reports why.
-func (m *Machine) ExternalChecks(cl *config.Cluster, t *external.Task, files func(context.Context) (host.Files, error)) []phases.Check {
+func (m *Machine) ExternalChecks(cl *config.Cluster, t *external.Task, files func(context.Context) (host.Files, error)) []faults.Check {
 	if cl.ForeignEtcd() == nil {
 		return nil
 	}
@@ -44,9 +44,9 @@ func (m *Machine) ExternalChecks(cl *config.Cluster, t *external.Task, files fun
 		}
 		return ca, err
 	}
-	var list []phases.Check
+	var list []faults.Check
 	for _, c := range t.Checks() {
-		list = append(list, phases.Check{Name: c.Name, Run: func(ctx context.Context) error {
+		list = append(list, faults.Check{Name: c.Name, Run: func(ctx context.Context) error {
 			if _, err := files(ctx); err != nil {
 				return nil
 			}

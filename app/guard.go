@@ -3,9 +3,9 @@ package app
 import (
 	"context"
 
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/vxlanguard"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Guard returns what this node's flannel says of its rules against strangers.

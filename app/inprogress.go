@@ -12,18 +12,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/rotateca"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/rotation"
+	"github.com/hactl/hactl/phases/certs/rotateca"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // Change is a change of the cluster that takes several commands, or can be left half done.
@@ -106,7 +105,7 @@ type inspection struct {
 }
 
 func (i *inspection) refuse(other, why string, fixes ...string) error {
-	return phases.CodeUnsafe.Fault(string(i.change)+" must wait until "+other+" is finished", errors.New(why), fixes...)
+	return faults.CodeUnsafe.Fault(string(i.change)+" must wait until "+other+" is finished", errors.New(why), fixes...)
 }
 
 // marks leaves a CA rotation to keys, because the cluster knows better how it continues.
@@ -114,17 +113,17 @@ func (i *inspection) marks(ctx context.Context) error {
 	for _, p := range i.blocking {
 		switch {
 		case p.Op == state.ManifestSwap && p.Finish != "": // its own command does without the copy, too
-			return phases.CodeUnsafe.Fault(string(i.change)+" must wait until "+p.Title+" is finished", errors.New(p.Mark+" is left of it"),
+			return faults.CodeUnsafe.Fault(string(i.change)+" must wait until "+p.Title+" is finished", errors.New(p.Mark+" is left of it"),
 				"run that command again").With(p.Action().Under("or"))
 		case p.Unreadable != "":
-			return phases.CodeUnsafe.Fault(string(i.change)+" cannot tell whether "+p.Title+" is finished", errors.New(p.What())).With(p.Action())
+			return faults.CodeUnsafe.Fault(string(i.change)+" cannot tell whether "+p.Title+" is finished", errors.New(p.What())).With(p.Action())
 		case p.Op == state.KeySwitch:
 			own, err := rotateca.ReadLocal(ctx, i.m.Host, i.certDir)
 			return cmp.Or(err, i.refuse(p.Title, "it was interrupted while it replaced the keys of this node",
 				"run: "+own.Command, "that completes the files even if it then reaches no API server"))
 		case p.Op != state.CARotation:
 			why := errors.New("it was interrupted on this node, and has left " + p.Mark)
-			return phases.CodeUnsafe.Fault(string(i.change)+" must wait until "+p.Title+" is finished", why).With(p.Action())
+			return faults.CodeUnsafe.Fault(string(i.change)+" must wait until "+p.Title+" is finished", why).With(p.Action())
 		}
 	}
 	return nil
@@ -184,9 +183,9 @@ func (i *inspection) behind(ctx context.Context, selector string) error {
 
 // UnfinishedHints returns further fixes for a command that has ended with an exit code: how to end the operations
 // that may be the cause.
-func UnfinishedHints(ctx context.Context, files host.Files, command string, code phases.Code, began time.Time) []nodeinfo.Action {
-	refused := slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, code)
-	if !refused && code != phases.CodeFailed && code != phases.CodeTimeout {
+func UnfinishedHints(ctx context.Context, files host.Files, command string, code faults.Code, began time.Time) []faults.Action {
+	refused := slices.Contains([]faults.Code{faults.CodeUsage, faults.CodePreflight, faults.CodeUnsafe}, code)
+	if !refused && code != faults.CodeFailed && code != faults.CodeTimeout {
 		return nil
 	}
 	return state.Hints(ctx, host.AsFiles(files), state.Failure{Command: command, Began: began, Refused: refused})

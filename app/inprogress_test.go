@@ -12,12 +12,12 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 func TestWhatExcludesWhat(t *testing.T) {
@@ -86,7 +86,7 @@ func TestWhatExcludesWhat(t *testing.T) {
 					err := m.MayBegin(t.Context(), change, through)
 					if (err != nil) != slices.Contains(c.waits, change) {
 						t.Errorf("%s: got %v", change, err)
-					} else if err != nil && (app.Explain(err).Code != phases.CodeUnsafe || !strings.Contains(app.Explain(err).String(), c.fix)) {
+					} else if err != nil && (app.Explain(err).Code != faults.CodeUnsafe || !strings.Contains(app.Explain(err).String(), c.fix)) {
 						t.Errorf("%s: want code 5 and %q, got %s", change, c.fix, app.Explain(err))
 					}
 				}

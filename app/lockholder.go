@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
 )
 
 // RenewalCommand is the holder of the lock while the renewal timer works. Other commands wait for it.

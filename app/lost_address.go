@@ -11,15 +11,14 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/ownaddress"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/ownaddress"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
 )
 
-// CheckAddress returns a *phases.Fault if the etcd pod of this node listens on an address that the
+// CheckAddress returns a *faults.Fault if the etcd pod of this node listens on an address that the
 // machine does not have. It returns nil if either is unknown. Advertised addresses do not count:
 // they may be those of a NAT.
 func (m *Machine) CheckAddress(ctx context.Context) error {
@@ -34,9 +33,9 @@ func (m *Machine) CheckAddress(ctx context.Context) error {
 			continue
 		}
 		if own.ByHand {
-			return phases.CodeUnsafe.Fault(fmt.Sprintf("the move of this machine from %s to %s is not finished", own.Known, named),
+			return faults.CodeUnsafe.Fault(fmt.Sprintf("the move of this machine from %s to %s is not finished", own.Known, named),
 				errors.New("its manifests have the new address, but its certificates have the old one")).With(
-				nodeinfo.Here.Run("finish it", "hactl node set-address "+named.String()))
+				faults.Here.Run("finish it", "hactl node set-address "+named.String()))
 		}
 		if err := m.CheckOwnURL(url, "at which its etcd listens"); err != nil {
 			return err
@@ -55,7 +54,7 @@ func (m *Machine) judgeAddress(ctx context.Context, named netip.Addr, certDir st
 	return ownaddress.Host{Files: host.AsMachine(m.Host), Name: names[0], CertDir: certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
 }
 
-// CheckOwnURL returns a *phases.Fault if the host of a URL is an address that the machine does not
+// CheckOwnURL returns a *faults.Fault if the host of a URL is an address that the machine does not
 // have. Use says what the address is for.
 func (m *Machine) CheckOwnURL(url, use string) error {
 	address, _ := netip.ParseAddr(etcd.HostOf(url))
@@ -76,8 +75,8 @@ func (m *Machine) CheckOwnURL(url, use string) error {
 	if a, err := m.Address(); err == nil && a.Is4() == address.Is4() && slices.Contains(own, a.String()) {
 		successor = a.String()
 	}
-	return phases.CodeUnsafe.Fault("this machine no longer has the address "+address.String()+", "+use,
+	return faults.CodeUnsafe.Fault("this machine no longer has the address "+address.String()+", "+use,
 		fmt.Errorf("its addresses are: %s", report.Names(own, 4))).With(
-		nodeinfo.Here.Run("move this host to its new address", "hactl node set-address "+successor),
-		nodeinfo.Here.Run("or give the machine the old one again", "ip address add "+address.String()+" dev INTERFACE"))
+		faults.Here.Run("move this host to its new address", "hactl node set-address "+successor),
+		faults.Here.Run("or give the machine the old one again", "ip address add "+address.String()+" dev INTERFACE"))
 }

@@ -11,19 +11,20 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/drift"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/controlplane/drift"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/node/identity"
 	"github.com/hactl/hactl/templates/patch"
 )
 
@@ -217,7 +218,7 @@ func (m *Machine) LoadJournal(ctx context.Context) error {
 }
 
 // Patches reads the user's patches, and notes them in m.
-func (m *Machine) Patches(ctx context.Context, dir string, notify func(phases.Event)) (*patch.Set, error) {
+func (m *Machine) Patches(ctx context.Context, dir string, notify func(workflow.Event)) (*patch.Set, error) {
 	p, err := claim.ReadPatches(ctx, m.Host, dir, m.Record)
 	if err != nil {
 		return nil, err
@@ -266,7 +267,7 @@ func busy(locked *host.LockedError) error {
 	if holder == "" {
 		holder = "another process"
 	}
-	return phases.CodeUnsafe.Fault("another hactl is changing this node: "+holder, locked,
+	return faults.CodeUnsafe.Fault("another hactl is changing this node: "+holder, locked,
 		"wait until it has ended, then run the same command again",
 		"to see it: fuser -v "+locked.Path)
 }

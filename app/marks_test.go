@@ -11,8 +11,8 @@ import (
 
 	"github.com/hactl/hactl/app/node"
 	"github.com/hactl/hactl/app/status"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases/port/host"
 )
 
 // TestEachMark gives a node each mark with a content that hactl cannot have written. Nothing may lose the mark or

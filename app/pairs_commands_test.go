@@ -25,9 +25,9 @@ import (
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // run runs a command line, and returns its error as a user sees it. Known is false for a line that only looks at
@@ -230,7 +230,7 @@ func repairHost(ctx context.Context, a *app.App) error {
 		return err
 	}
 	d := r.Damage[0]
-	return phases.CodeFailed.Fault(d.What(), errors.New(strings.Join(append(d.Evidence, d.Tried...), "\n")), d.Fix.Texts()...)
+	return faults.CodeFailed.Fault(d.What(), errors.New(strings.Join(append(d.Evidence, d.Tried...), "\n")), d.Fix.Texts()...)
 }
 
 // rotateToTheEnd begins a rotation if args name a key, and follows what the results say.

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases/shared/database"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/datadir"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/machine/prepare"
 )
 
 // operation is what a user does. Its first command may be prepared, as by a damage.

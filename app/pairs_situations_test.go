@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/internal/port/cri"
 )
 
 // situation is what else is the case when the second operation of a pair runs. It is part of the pair's name.

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hactl/hactl/app/repair"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases/port/host"
 )
 
 // addedFiles returns those of a later moment that are neither backups nor files of the user's.

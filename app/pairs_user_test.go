@@ -10,12 +10,12 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
 // user knows the command that was interrupted, and otherwise only what hactl says.
@@ -125,7 +125,7 @@ func (u *user) pursues(line string, depth int) bool {
 			return true
 		}
 		for file, content := range before {
-			if failure.Code == phases.CodeUnsafe && string(u.file(file)) != content {
+			if failure.Code == faults.CodeUnsafe && string(u.file(file)) != content {
 				u.fail("%s was refused, but has changed %s", line, file)
 			}
 		}

@@ -26,29 +26,30 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
-	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/discovery"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/etcd/datadir"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/disk"
+	"github.com/hactl/hactl/internal/machine/listeners"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/kubeletunit"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/s3"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
+	"github.com/hactl/hactl/phases/datastore/migration"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/migration"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/s3"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/shared/contact"
-	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/shared/kubeletunit"
-	"github.com/hactl/hactl/phases/shared/listeners"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/units"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // Ports are all the ways out of the process. An App holds them whole, so that
@@ -100,7 +101,7 @@ type Ports struct {
 
 	// DialTCP opens a connection to any host, and Resolve finds the
 	// addresses of a name.
-	DialTCP contact.Dial
+	DialTCP apiprobe.Dial
 	Resolve func(ctx context.Context, name string) ([]netip.Addr, error)
 	// Listen tries whether an address is free, and Serve listens there.
 	Listen     func(address string) error
@@ -269,7 +270,7 @@ func defaultAddress() (netip.Addr, error) {
 			return a.Unmap(), nil
 		}
 	}
-	return netip.Addr{}, phases.CodeUsage.Fault("this machine has no default route to take its address from", err,
+	return netip.Addr{}, faults.CodeUsage.Fault("this machine has no default route to take its address from", err,
 		"name the address that the other nodes reach this one by: --apiserver-advertise-address")
 }
 
@@ -279,19 +280,19 @@ const versionLimit = 3 * time.Second
 // it, it returns the newest patch release of the newest minor version that it knows; without an
 // answer, the newest patch release that it knows of. Both come with a warning, and only if the label allows
 // it; otherwise a fault: a label with a minor version never results in another minor version.
-func (p Ports) Version(ctx context.Context, label string, notify func(phases.Event)) (string, error) {
+func (p Ports) Version(ctx context.Context, label string, notify func(workflow.Event)) (string, error) {
 	return p.VersionFrom(ctx, label, "", notify)
 }
 
 // VersionFrom is Version for a cluster that runs a version. It returns none below that, unless the
 // label names an earlier minor version.
-func (p Ports) VersionFrom(ctx context.Context, label, running string, notify func(phases.Event)) (string, error) {
+func (p Ports) VersionFrom(ctx context.Context, label, running string, notify func(workflow.Event)) (string, error) {
 	version, reason, err := p.lookUp(ctx, label)
 	_, line, numbered := strings.Cut(label, "-")
 	allows := func(v string) bool { return !numbered || strings.HasPrefix(v, "v"+line+".") }
 	if usual := release.Default(); reason != "" {
 		if !allows(usual.Version) {
-			return "", phases.CodeUsage.Fault(reason, err,
+			return "", faults.CodeUsage.Fault(reason, err,
 				"set the version itself: kubernetesVersion (--kubernetes-version); this hactl installs "+release.Range())
 		}
 		version = p.offlineVersion(ctx)
@@ -346,8 +347,8 @@ func (p Ports) lookUp(ctx context.Context, label string) (version, reason string
 }
 
 // Warning is one about the configuration.
-func (p Ports) Warning(reason string) phases.Event {
-	return phases.Event{Phase: "config", Kind: phases.Warning, At: p.Now(), Reason: reason}
+func (p Ports) Warning(reason string) workflow.Event {
+	return workflow.Event{Phase: "config", Kind: workflow.Warning, At: p.Now(), Reason: reason}
 }
 
 // fetchRelease asks for the version behind a label.

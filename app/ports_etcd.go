@@ -8,9 +8,9 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 func updateEtcdMember(ctx context.Context, files host.Files, certDir string, endpoints []string, m etcd.Member) error {
@@ -44,7 +44,7 @@ func lockEtcd(ctx context.Context, files host.Files, certDir string, endpoints [
 	held, stop := context.WithCancelCause(ctx)
 	go func() {
 		<-session.Done()
-		stop(phases.CodeUnsafe.Fault("this host has lost its turn, and has stopped", membership.ErrTurnLost,
+		stop(faults.CodeUnsafe.Fault("this host has lost its turn, and has stopped", membership.ErrTurnLost,
 			"check the members with hactl etcd status, then run the same command again"))
 	}()
 	release := func() { _, _ = session.Close(), c.Close() } // otherwise the lock expires

@@ -5,16 +5,16 @@ import (
 	"errors"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/startup"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/controlplane/flagcheck"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // ProbesCheck is the preflight check of settings that are known to fail the kubelet's probes. Recorded returns the
 // configuration that the cluster has so far; it is nil for init, and only called if something would be refused.
-func (m *Machine) ProbesCheck(t *NodeTasks, c *config.Init, recorded func(context.Context) (*config.Cluster, error)) phases.Check {
-	return phases.Check{Name: startup.ProbesCheck, Run: func(ctx context.Context) error {
+func (m *Machine) ProbesCheck(t *NodeTasks, c *config.Init, recorded func(context.Context) (*config.Cluster, error)) faults.Check {
+	return faults.Check{Name: flagcheck.ProbesCheck, Run: func(ctx context.Context) error {
 		n, err := started(ctx, c, &t.ControlPlane, nil)
 		if err != nil {
 			return nil // the check of the components reports why
@@ -29,18 +29,18 @@ func (m *Machine) ProbesCheck(t *NodeTasks, c *config.Init, recorded func(contex
 		}
 		var errs []error
 		for _, p := range found.Warnings {
-			errs = append(errs, phases.Warningf("%s", p))
+			errs = append(errs, faults.Warningf("%s", p))
 		}
 		for _, p := range found.Problems {
 			why := errors.New(p.Path + ": " + p.What)
-			errs = append(errs, phases.CodePreflight.Fault("a component would fail the kubelet's probes", why, p.Fix))
+			errs = append(errs, faults.CodePreflight.Fault("a component would fail the kubelet's probes", why, p.Fix))
 		}
 		return errors.Join(errs...)
 	}}
 }
 
-func (m *Machine) probedMachine(ctx context.Context) startup.Machine {
-	machine := startup.Machine{Read: func(file string) []byte {
+func (m *Machine) probedMachine(ctx context.Context) flagcheck.Machine {
+	machine := flagcheck.Machine{Read: func(file string) []byte {
 		data, _ := m.Host.ReadFile(ctx, file) // another check reports a missing file
 		return data
 	}}
@@ -53,8 +53,8 @@ func (m *Machine) probedMachine(ctx context.Context) startup.Machine {
 }
 
 // probeWarnings is for callers that cannot tell whether the cluster exists, or whether its probes are changed afterwards.
-func probeWarnings(n *startup.Node, m startup.Machine) []config.Problem {
-	if n.Config.Node.Ignores(startup.ProbesCheck) {
+func probeWarnings(n *flagcheck.Node, m flagcheck.Machine) []config.Problem {
+	if n.Config.Node.Ignores(flagcheck.ProbesCheck) {
 		return nil
 	}
 	found := n.JudgeProbes(m)

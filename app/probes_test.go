@@ -17,8 +17,8 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	appcerts "github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/node"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // closing in companyCA makes the API server refuse a path, see refuseIfClosing.
@@ -82,17 +82,17 @@ func TestReloadThatFailsTheProbesIsRolledBack(t *testing.T) {
 // A restart loads a file that someone has edited. It has nothing to take back, and must go on.
 func TestRestartWarnsOnceOfRefusedProbes(t *testing.T) {
 	start := firstMoment(t, func(w *pairWorld) { w.must("hactl init") })
-	renew := func(w *pairWorld, notify func(phases.Event)) error {
+	renew := func(w *pairWorld, notify func(workflow.Event)) error {
 		return only(appcerts.Renew(w.T.Context(), w.app, appcerts.RenewInput{Items: []string{"apiserver-etcd-client"}}, notify))
 	}
-	for name, run := range map[string]func(*pairWorld, func(phases.Event)) error{
+	for name, run := range map[string]func(*pairWorld, func(workflow.Event)) error{
 		"Renew": renew,
-		"SetAddress": func(w *pairWorld, notify func(phases.Event)) error {
+		"SetAddress": func(w *pairWorld, notify func(workflow.Event)) error {
 			w.address = "10.0.0.31"
 			w.wake()
 			return only(node.SetAddress(w.T.Context(), w.app, node.AddressInput{To: netip.MustParseAddr(w.address)}, notify))
 		},
-		"Reload": func(w *pairWorld, notify func(phases.Event)) error {
+		"Reload": func(w *pairWorld, notify func(workflow.Event)) error {
 			in := node.ReloadInput{Files: []string{companyCA}, From: "/root/new", AllowOutage: true, Limit: time.Minute}
 			w.File(in.From+companyCA, closing+" still", 0o644)
 			return only(node.Reload(w.T.Context(), w.app, in, notify))
@@ -104,8 +104,8 @@ func TestRestartWarnsOnceOfRefusedProbes(t *testing.T) {
 				w.File(companyCA, closing, 0o644)
 				w.refuseIfClosing("/livez", func() {})
 				warnings := 0
-				err := run(w, func(e phases.Event) {
-					if e.Kind == phases.Warning && strings.Contains(e.Reason, "its probes are refused") {
+				err := run(w, func(e workflow.Event) {
+					if e.Kind == workflow.Warning && strings.Contains(e.Reason, "its probes are refused") {
 						warnings++
 					}
 				})

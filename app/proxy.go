@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // PodEnviron returns the variables that the pods of the cluster may get. A proxy with a login is left out, because
@@ -14,7 +14,7 @@ func (m *Machine) PodEnviron(environ []string) []string {
 }
 
 // WarnOfHiddenProxies names the variables that PodEnviron leaves out.
-func (m *Machine) WarnOfHiddenProxies(environ []string, notify func(phases.Event)) {
+func (m *Machine) WarnOfHiddenProxies(environ []string, notify func(workflow.Event)) {
 	var names []string
 	for _, variable := range environ {
 		if name, _, _ := strings.Cut(variable, "="); m.hidesFromPods(variable) {

@@ -20,8 +20,8 @@ import (
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/rotateca"
-	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/phases/certs/rotateca"
 )
 
 // TestReleasedChanges has the current code end the changes that a release has begun.

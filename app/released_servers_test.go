@@ -34,11 +34,11 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/porttest"
-	"github.com/hactl/hactl/phases/migration"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/testing/porttest"
+	"github.com/hactl/hactl/phases/datastore/migration"
 )
 
 // The released names of files. The tests spell them out, because hactl's constants could change.

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/app/autorenew"
 	"github.com/hactl/hactl/app/certs"
+	"github.com/hactl/hactl/app/certs/autorenew"
 	"github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/app/recover"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // TestReleasedData runs the current code on what each release stored on a node.

@@ -6,17 +6,17 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/hactl/hactl/app/internal/endpoint"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/controlplane/restart"
+	"github.com/hactl/hactl/internal/etcd/etcdservice"
+	"github.com/hactl/hactl/internal/lb/addressholders"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/etcdservice"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/restart"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
 )
 
 // Restarter restarts static pods of this node, which is a control plane of the
@@ -55,8 +55,8 @@ func (m *Machine) Restarter(ctx context.Context, certDir string, allow bool) (*r
 }
 
 // Holders returns this node as the one that looks for the holders of the endpoint.
-func (m *Machine) Holders(name string) endpoint.Node {
-	return endpoint.Node{
+func (m *Machine) Holders(name string) addressholders.Node {
+	return addressholders.Node{
 		Name: name, Files: m.Host, Keepalived: loadbalancer.Keepalived.File(),
 		Addresses: m.Addresses, Resolve: m.Resolve, Dial: m.DialTCP,
 	}

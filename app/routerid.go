@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/vrrp"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/internal/lb/vrrp"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
 )
 
 // CompleteRouterID gives a load balancer without a VRRP ID the one that this node has or had for

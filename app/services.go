@@ -3,14 +3,14 @@ package app
 import (
 	"context"
 
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/drift"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/autorenew"
+	"github.com/hactl/hactl/phases/controlplane/drift"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/units"
 )
 
 // UpdateCommand is the holder of the lock while the services are updated. That happens in
@@ -27,7 +27,7 @@ func (m *Machine) Services(ctx context.Context) (health.Services, error) {
 
 // UpdateServices makes the existing services of this machine run this hactl. It does nothing
 // in a dry run, or if Executable is not the copy that hactl keeps. The caller holds the lock.
-func (m *Machine) UpdateServices(ctx context.Context, notify func(phases.Event)) error {
+func (m *Machine) UpdateServices(ctx context.Context, notify func(workflow.Event)) error {
 	list, err := units.ListOwn(ctx, m.Host)
 	if err != nil || len(list) == 0 || m.Files != nil {
 		return err
@@ -39,9 +39,9 @@ func (m *Machine) UpdateServices(ctx context.Context, notify func(phases.Event))
 }
 
 // RunOnServices runs a phase of package units.
-func (p Ports) RunOnServices(ctx context.Context, phase phases.Phase[units.Machine], notify func(phases.Event)) error {
-	list := []phases.Phase[units.Machine]{phase}
-	return phases.Run(ctx, list, &units.Machine{Host: p.Host}, phases.Options{Notify: notify, Now: p.Now})
+func (p Ports) RunOnServices(ctx context.Context, phase workflow.Phase[units.Machine], notify func(workflow.Event)) error {
+	list := []workflow.Phase[units.Machine]{phase}
+	return workflow.Run(ctx, list, &units.Machine{Host: p.Host}, workflow.Options{Notify: notify, Now: p.Now})
 }
 
 // WithAdoptions returns this machine as status and repair judge it: like diff, they take a timer whose

@@ -9,9 +9,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/sharedsecret"
+	"github.com/hactl/hactl/internal/bootstrap/sharedsecret"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // SharedSecret is the secret with which all nodes of a cluster join.
@@ -31,7 +31,7 @@ const EndlessSecret = "the shared secret never expires: anyone who gets it, at a
 // Derive checks a secret that a cluster is to have, and derives its values.
 func (s SharedSecret) Derive() (*sharedsecret.Secret, error) {
 	if s.TTL < 0 {
-		return nil, phases.CodeUsage.Fault("--shared-secret-ttl is negative", nil, "0 means that the shared secret never expires")
+		return nil, faults.CodeUsage.Fault("--shared-secret-ttl is negative", nil, "0 means that the shared secret never expires")
 	}
 	secret, err := sharedsecret.Parse(s.Value)
 	if err == nil {

@@ -6,14 +6,14 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/defaults/unasked"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/etcdhost"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/unasked"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // SnapshotCommand is the holder of the lock while a timer saves a snapshot. Other commands wait for it.
@@ -76,6 +76,6 @@ func (m *Machine) PlaneSnapshotTimer(ctx context.Context, c *config.Init, t *Nod
 // BeginSnapshot lets a new default timer save its first snapshot in the background. The caller must not hold the lock.
 func (a *App) BeginSnapshot(ctx context.Context, timer *autosnapshot.Setup) {
 	if timer.IsDefault && unasked.State(ctx, a.Host, defaults.Snapshots) == nodeinfo.DefaultPresent {
-		_ = a.RunOnServices(ctx, autosnapshot.StartPhase(), func(phases.Event) {}) // else the timer does so within an hour
+		_ = a.RunOnServices(ctx, autosnapshot.StartPhase(), func(workflow.Event) {}) // else the timer does so within an hour
 	}
 }

@@ -8,32 +8,32 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/claim"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/autorenew"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
 	"github.com/hactl/hactl/phases/controlplane"
+	"github.com/hactl/hactl/phases/controlplane/encryption"
+	"github.com/hactl/hactl/phases/controlplane/ready"
+	"github.com/hactl/hactl/phases/controlplane/rootless"
 	"github.com/hactl/hactl/phases/datastore"
-	"github.com/hactl/hactl/phases/encryption"
-	"github.com/hactl/hactl/phases/endpoint"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/member"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/node"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/ready"
-	"github.com/hactl/hactl/phases/rootless"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/lb/lbcheck"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/node/identity"
+	"github.com/hactl/hactl/phases/node/kubelet"
+	"github.com/hactl/hactl/phases/node/marknode"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -46,8 +46,8 @@ type NodeTasks struct {
 	ControlPlane controlplane.Task
 	Kubelet      kubelet.Task
 	Ready        ready.Task
-	Node         node.Task
-	Endpoint     endpoint.Check
+	Node         marknode.Task
+	Endpoint     lbcheck.Check
 	Datastore    datastore.Task
 	Balancing    loadbalancer.OnNode
 	Renewal      autorenew.Setup
@@ -66,7 +66,7 @@ func (m *Machine) PlaneTasks(t *NodeTasks, c *config.Init, environ []string, own
 		t.ControlPlane.Replace = staticpods.Node{Host: m.Host, Runtime: m.Runtime, Name: c.Node.Name}.Replacer(own, alone)
 	}
 	t.Ready = ready.Task{Host: m.Host, API: own, Runtime: m.Runtime, Cluster: cl, Timeouts: c.Timeouts, Dir: config.ManifestsDir, Healthy: m.Healthy}
-	t.Node = node.Task{API: own, Cluster: cl, Node: &c.Node, Limit: c.Timeouts.Kubelet}
+	t.Node = marknode.Task{API: own, Cluster: cl, Node: &c.Node, Limit: c.Timeouts.Kubelet}
 	return member.Task{
 		Files: m.Host, Cluster: cl, Local: c.Local, NodeName: c.Node.Name, Timeouts: c.Timeouts,
 		Dir: config.ManifestsDir, Accounts: accounts,
@@ -158,8 +158,8 @@ func (m *Machine) CertificateTasks(ctx context.Context, c *config.Init, keys fun
 
 // UsersCheck finds, before anything is written, users that a control plane
 // without root cannot run as.
-func (m *Machine) UsersCheck(c *config.Cluster) phases.Check {
-	return phases.Check{Name: "Users", Run: func(ctx context.Context) error {
+func (m *Machine) UsersCheck(c *config.Cluster) faults.Check {
+	return faults.Check{Name: "Users", Run: func(ctx context.Context) error {
 		return rootless.Problem(ctx, m.Host, c)
 	}}
 }

@@ -8,7 +8,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // newestKnown is what hactl takes without an answer.
@@ -45,11 +46,11 @@ func TestVersionLabel(t *testing.T) {
 				}
 				return c.answer, c.err
 			}}
-			got, err := p.Version(t.Context(), c.label, func(e phases.Event) { warnings = append(warnings, e.Reason) })
+			got, err := p.Version(t.Context(), c.label, func(e workflow.Event) { warnings = append(warnings, e.Reason) })
 			if got != c.want || (err != nil) != (c.want == "") || len(warnings) > 0 != c.warns {
 				t.Errorf("%s: %q, %v, warnings %q, want %q", c.reason, got, err, warnings, c.want)
 			}
-			if err != nil && app.Explain(err).Code != phases.CodeUsage {
+			if err != nil && app.Explain(err).Code != faults.CodeUsage {
 				t.Errorf("%s: exit code %d", c.reason, app.Explain(err).Code)
 			}
 		})
@@ -78,7 +79,7 @@ func TestVersionFrom(t *testing.T) {
 				}
 				return "", errors.New("no route")
 			}}
-			if got, err := p.VersionFrom(t.Context(), c.label, c.running, func(phases.Event) {}); got != c.want || err != nil {
+			if got, err := p.VersionFrom(t.Context(), c.label, c.running, func(workflow.Event) {}); got != c.want || err != nil {
 				t.Errorf("%s: got %q, %v, want %q", c.reason, got, err, c.want)
 			}
 		})
@@ -99,7 +100,7 @@ func TestDefaultVersion(t *testing.T) {
 			}
 			return answers[label], nil
 		}}
-		if got, err := p.Version(t.Context(), c.Cluster.Version, func(phases.Event) {}); got != want || err != nil {
+		if got, err := p.Version(t.Context(), c.Cluster.Version, func(workflow.Event) {}); got != want || err != nil {
 			t.Errorf("with %v: got %s, %v", answers, got, err)
 		}
 	}

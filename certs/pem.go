@@ -14,7 +14,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
 )
 
 // The PEM labels that kubeadm writes, and PKCS #8's (RFC 7468), which other

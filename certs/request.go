@@ -12,7 +12,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
 )
 
 const blockRequest = "CERTIFICATE REQUEST"

@@ -14,37 +14,10 @@ import (
 
 const module = "github.com/hactl/hactl/"
 
-// leaves know nothing of phases.
-var leaves = []string{"certs", "etcd", "etcd/peer", "templates", "templates/staticpod", "templates/patch", "templates/loadbalancer", "config", "config/kubeadm"}
+// layers has the top-level folders, from the top. Those of one layer do not import each other.
+var layers = [][]string{{"cmd"}, {"app"}, {"phases"}, {"internal"}, {"certs", "etcd", "templates"}, {"config"}, {"docs"}}
 
-// groups are the packages with the use cases of a group of commands, and the
-// other groups that each of them uses.
-var groups = map[string][]string{
-	"app/bootstrap":  {"app/check"},
-	"app/check":      nil,
-	"app/certs":      nil,
-	"app/lb":         nil,
-	"app/reset":      nil,
-	"app/token":      nil,
-	"app/etcd":       nil,
-	"app/encryption": nil,
-	"app/node":       {"app/etcd", "app/lb", "app/repair", "app/status", "app/upgrade"},
-	"app/status":     {"app/etcd", "app/repair", "app/upgrade"},
-	"app/repair":     {"app/bootstrap", "app/check", "app/etcd"},
-	"app/upgrade":    {"app/certs", "app/lb"},
-	"app/autorenew":  {"app/certs", "app/repair", "app/upgrade"},
-	"app/datastore":  {"app/bootstrap"},
-	"app/recover":    {"app/bootstrap", "app/etcd"},
-	"app/apptest":    {"app/bootstrap"}, // for tests only
-}
-
-// subcommands are the packages of cmd that take commands from others, and those others.
-var subcommands = map[string][]string{
-	"cmd/node":      {"cmd/bootstrap", "cmd/check", "cmd/repair", "cmd/upgrade"},
-	"cmd/datastore": {"cmd/etcd"},
-}
-
-const orchestrator = "app/cluster/internal/"
+const orchestrator = "app/cluster/"
 
 // orchestratorArrows are the packages of hactl cluster, and those of them that each one uses.
 // The planner has no way to a host, and its verifier none to the planner.
@@ -65,87 +38,54 @@ var orchestratorArrows = map[string][]string{
 	"plan/trial":     {"spec", "plan/view"},
 	"plan":           {"advice", "manifest", "spec", "failure", "plan/step", "plan/view", "plan/verify", "plan/labeling", "plan/diagnosis", "plan/summary", "plan/trial", "running"},
 	"observe":        {"advice", "manifest", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "plan/verify", "plan/diagnosis"},
-	"execute":        {"advice", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "plan/diagnosis", "observe", "proof", "running"},
-	"proof":          {"advice", "spec", "failure", "remote", "fleet"},
+	"execute":        {"advice", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "plan/diagnosis", "observe", "podcheck", "running"},
+	"podcheck":       {"advice", "spec", "failure", "remote", "fleet"},
 	"registry":       {"spec"},
 	"bundle":         {"manifest", "spec", "failure", "plan", "plan/step", "plan/view", "registry"},
 	"export":         {"spec", "remote"},
 	"clustertest":    {"manifest", "remote"}, // for tests only
 }
 
+func layerOf(pkg string) (top string, layer int) {
+	top, _, _ = strings.Cut(pkg, "/")
+	return top, slices.IndexFunc(layers, func(folders []string) bool { return slices.Contains(folders, top) })
+}
+
 // mayImport reports whether a package of ours may import another one. The
 // second result is false for a package that no rule covers.
 func mayImport(pkg, to string) (allowed, known bool) {
-	leaf := slices.Contains(leaves, to)
-	engine := to == "phases"
-	port := strings.HasPrefix(to, "phases/port/")
-	shared := strings.HasPrefix(to, "phases/shared/")
-	group := strings.HasPrefix(to, "app/")
-	uses, isGroup := groups[pkg]
+	top, layer := layerOf(pkg)
+	otherTop, otherLayer := layerOf(to)
+	name, isOfCluster := strings.CutPrefix(pkg, orchestrator)
+	other, isToCluster := strings.CutPrefix(to, orchestrator)
 	switch {
-	case strings.HasPrefix(pkg, "internal/"): // the ground floor
-		return strings.HasPrefix(to, "internal/") || leaf, true
-	case strings.HasPrefix(to, "internal/"):
-		return true, true
-	case pkg == "phases/internal/outage": // shared logic that is not promised
-		return engine || port || shared || leaf, true
-	case strings.HasPrefix(pkg, "phases/internal/"):
-		return engine || port || leaf, true
-	case strings.HasPrefix(to, "phases/internal/"):
-		return strings.HasPrefix(pkg, "phases/") && !strings.HasPrefix(pkg, "phases/port/"), true
-	case strings.HasPrefix(pkg, orchestrator):
-		name := strings.TrimPrefix(pkg, orchestrator)
+	case isOfCluster:
 		if _, listed := orchestratorArrows[name]; !listed {
 			name, _, _ = strings.Cut(name, "/")
 		}
 		below, known := orchestratorArrows[name]
-		if other, inside := strings.CutPrefix(to, orchestrator); inside {
+		if isToCluster {
 			return slices.Contains(below, other), known
 		}
-		// Families only lend their result types and pure functions.
-		return engine || leaf || strings.HasPrefix(to, "config/") || strings.HasPrefix(to, "phases/") && !port, known
-	case pkg == "app/cluster":
-		return !strings.HasPrefix(to, "cmd") && !strings.HasPrefix(to, "e2e"), true
-	case to == "app/cluster", strings.HasPrefix(to, orchestrator):
-		return strings.HasPrefix(pkg, "cmd/") && to == "app/cluster", true
-	case strings.HasPrefix(pkg, "app/") && strings.Contains(pkg, "/internal/"): // like shared logic, for one group
-		return engine || port || shared || leaf, true
-	case strings.HasPrefix(to, pkg+"/internal/"), isGroup && strings.HasPrefix(to, "app/internal/"):
-		return true, true
-	case pkg == "docs", pkg == "cmd/internal/page":
-		return to == "docs", true
-	case pkg == "cmd/internal/dist":
-		return to == "cmd" || to == "cmd/internal/manual", true
-	case pkg == "cmd/hactl":
-		return slices.Contains([]string{"cmd", "cmd/cli", "app"}, to), true
-	case slices.Contains(subcommands[pkg], to):
-		return true, true
-	case pkg == "cmd" || strings.HasPrefix(pkg, "cmd/"):
-		return group || slices.Contains([]string{"app", "phases", "config", "config/kubeadm", "cmd/cli", "cmd/render"}, to) || pkg == "cmd" && strings.HasPrefix(to, "cmd/"), true
-	case pkg == "app", isGroup:
-		return !strings.HasPrefix(to, "cmd") && !strings.HasPrefix(to, "e2e") && (!group || slices.Contains(uses, to)), true
-	case pkg == "phases", pkg == "certs", pkg == "etcd", pkg == "config":
-		return false, true
-	case pkg == "config/goldentest", pkg == "config/fuzztest": // for tests only
-		return false, true
-	case pkg == "etcd/etcdtest", pkg == "etcd/peer":
-		return to == "etcd", true
-	case pkg == "config/kubeadm":
-		return slices.Contains([]string{"config", "config/kubeadm/document", "config/kubeadm/wire"}, to), true
-	case pkg == "config/kubeadm/document", pkg == "config/kubeadm/wire":
-		return to == "config", true
-	case pkg == "config/kubeadm/kubeadmtest":
-		return to == "config" || to == "config/kubeadm", true
-	case strings.HasPrefix(pkg, "templates"):
-		return slices.Contains([]string{"config", "templates/form", "templates/staticpod", "templates/patch"}, to), true
-	case strings.HasPrefix(pkg, "phases/port/"):
-		return engine || port, true
-	case strings.HasPrefix(pkg, "phases/shared/"):
-		return engine || port || shared || leaf, true
-	case strings.HasPrefix(pkg, "phases/"): // a family
-		return engine || port || shared || leaf, true
+		return otherLayer > layer && !strings.HasPrefix(to, "internal/port/"), known
+	case isToCluster:
+		return pkg+"/" == orchestrator, true
+	case top == "phases" && otherTop == "phases": // a family imports only its own parts
+		return strings.HasPrefix(to, pkg+"/internal/"), true
 	}
-	return false, false
+	return otherLayer > layer || otherTop == top, layer >= 0
+}
+
+func TestArrowsRefuse(t *testing.T) {
+	for pkg, to := range map[string]string{
+		"config": "internal/state", "etcd": "certs", "internal/node/drain": "phases/node/kubelet", "app/status": "cmd/cli", "phases/lb/lbcheck": "e2e/nodes",
+		"phases/etcd/member": "phases/etcd/snapshot", "phases/health": "phases/health/check", "app/node": "app/cluster/spec",
+		"app/cluster/plan": "app/cluster/fleet", "app/cluster/plan/verify": "app/cluster/plan", "app/cluster/observe": "internal/port/kube",
+	} {
+		if allowed, _ := mayImport(pkg, to); allowed {
+			t.Errorf("%s may import %s", pkg, to)
+		}
+	}
 }
 
 type listed struct {
@@ -154,8 +94,7 @@ type listed struct {
 	GoFiles    []string
 }
 
-// TestArrows keeps cmd → groups → app → families → shared → port → engine, and all of
-// them → {certs, etcd, templates} → config.
+// TestArrows keeps imports running downwards, families apart, and the planner away from the hosts.
 func TestArrows(t *testing.T) {
 	for _, p := range goList(t, "./...") {
 		pkg := strings.TrimPrefix(p.ImportPath, module)
@@ -182,9 +121,9 @@ func TestArrows(t *testing.T) {
 func TestEachUseCaseHasItsCommands(t *testing.T) {
 	exported := regexp.MustCompile(`(?m)^(?:func|type|var|const) [A-Z].*`)
 	constructor := regexp.MustCompile(`^func New\w*\(.*\) \*cobra\.Command \{`)
-	for group := range groups {
-		name := strings.TrimPrefix(group, "app/")
-		if name == "apptest" || path.Base(name) == "autorenew" { // for tests only; a part of cmd/certs
+	for _, p := range goList(t, "./app/...") {
+		dir, name := path.Split(strings.TrimPrefix(p.ImportPath, module))
+		if dir != "app/" || name == "apptest" || name == "cluster" { // cmd's own tests use more of cmd/cluster
 			continue
 		}
 		for _, file := range sources(t, name+"/*.go") {

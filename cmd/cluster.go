@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/cmd/cli"
-	"github.com/hactl/hactl/cmd/internal/cluster"
+	"github.com/hactl/hactl/cmd/cluster"
 )
 
 // newCluster returns hactl cluster. Its help has a whole file, because a user of the

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/cmd/cli"
-	"github.com/hactl/hactl/config/fuzztest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/testing/fuzztest"
 )
 
 // FuzzSettings: the settings file and the environment set flags, or are refused
@@ -37,7 +37,7 @@ func FuzzSettings(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var fault *phases.Fault
+			var fault *faults.Fault
 			if _, err := cli.ApplySettings(c, file); err != nil && (!errors.As(err, &fault) || len(fault.Fixes) == 0) {
 				t.Errorf("%#v is not a fault with a fix", err)
 			}

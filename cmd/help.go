@@ -14,7 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hactl/hactl/cmd/cli"
-	"github.com/hactl/hactl/cmd/internal/page"
+	"github.com/hactl/hactl/cmd/help/page"
 	"github.com/hactl/hactl/config/kubeadm"
 )
 

@@ -18,10 +18,10 @@ import (
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/phases/certs/renewal"
 )
 
 // surface returns the command line of kubeadm v1.37.1, one command per line, as its
@@ -127,9 +127,9 @@ func TestSentencesOfKubeadm(t *testing.T) {
 // The exit codes are those of kubeadm's classes of errors.
 func TestExitCodesOfKubeadm(t *testing.T) {
 	invalid := &config.InvalidError{Problems: []config.Problem{{Path: "a", What: "is not valid"}}}
-	for want, list := range map[phases.Code][]error{
-		1:   {errors.New("failed"), cli.Usage("wrong flag"), phases.CodeUnsafe.Fault("refused", nil)},
-		2:   {phases.CodePreflight.Fault("checks failed", nil)},
+	for want, list := range map[faults.Code][]error{
+		1:   {errors.New("failed"), cli.Usage("wrong flag"), faults.CodeUnsafe.Fault("refused", nil)},
+		2:   {faults.CodePreflight.Fault("checks failed", nil)},
 		3:   {invalid},
 		130: {app.ErrInterrupted},
 	} {

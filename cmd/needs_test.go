@@ -22,7 +22,7 @@ import (
 	"github.com/hactl/hactl/app/reset"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/cmd/cli"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // phasePaths are the paths of all phases.
@@ -40,8 +40,8 @@ func phasePaths() map[string]bool {
 	return paths
 }
 
-func add[S any](paths map[string]bool, list []phases.Phase[S]) {
-	phases.Walk(list, func(path string, _ *phases.Phase[S]) { paths[path] = true })
+func add[S any](paths map[string]bool, list []workflow.Phase[S]) {
+	workflow.Walk(list, func(path string, _ *workflow.Phase[S]) { paths[path] = true })
 }
 
 // What a phase needs stands at the phase: neither app nor cmd has a map or a
@@ -68,7 +68,7 @@ func TestNoListOfPhasePaths(t *testing.T) {
 				}
 				for _, e := range lit.Elts {
 					if path := elementOf(lit.Type, e); paths[path] {
-						t.Errorf("%s: the phase %q stands in a list: say it at the phase, see phases.Phase", set.Position(e.Pos()), path)
+						t.Errorf("%s: the phase %q stands in a list: say it at the phase, see workflow.Phase", set.Position(e.Pos()), path)
 					}
 				}
 				return true
@@ -112,7 +112,7 @@ func elementOf(of, e ast.Expr) string {
 // there is a flag of a command.
 func TestFlagsAreDescribedOnce(t *testing.T) {
 	var all strings.Builder
-	for _, file := range slices.Concat(sources(t, "*.go"), sources(t, "*/*.go"), sources(t, "internal/cluster/*.go")) {
+	for _, file := range slices.Concat(sources(t, "*.go"), sources(t, "*/*.go")) {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/hactl/hactl/cmd/internal/manual"
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/cmd/help/manual"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 func TestReference(t *testing.T) {
@@ -52,10 +52,10 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 		return found
 	}
-	if diff := cmp.Diff(metrics("../phases/*/*.go"), metrics("../docs/services.md")); diff != "" {
+	if diff := cmp.Diff(metrics("../phases/*/*/*.go"), metrics("../docs/services.md")); diff != "" {
 		t.Errorf("-code +docs/services.md\n%s", diff)
 	}
-	if diff := cmp.Diff(metrics("../phases/*/*.go"), metrics("../docs/prometheus-rules.yaml")); diff != "" {
+	if diff := cmp.Diff(metrics("../phases/*/*/*.go"), metrics("../docs/prometheus-rules.yaml")); diff != "" {
 		t.Errorf("-code +docs/prometheus-rules.yaml\n%s", diff)
 	}
 }

@@ -17,10 +17,11 @@ import (
 
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/schematest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/testing/schematest"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // The files in testdata/released were recorded with the code of the latest release, and have every
@@ -127,17 +128,17 @@ func TestReleasedFields(t *testing.T) {
 func TestReleasedExitCodes(t *testing.T) {
 	for name, c := range map[string]struct {
 		err            error
-		hactl, kubeadm phases.Code
+		hactl, kubeadm faults.Code
 	}{
 		"Failed":      {errors.New("failed"), 1, 1},
 		"Usage":       {cli.Usage("unknown flag"), 2, 1},
 		"Invalid":     {&config.InvalidError{}, 2, 3},
-		"Preflight":   {phases.CodePreflight.Fault("port in use", nil), 3, 2},
+		"Preflight":   {faults.CodePreflight.Fault("port in use", nil), 3, 2},
 		"Timeout":     {&wait.TimeoutError{}, 4, 1},
-		"Unsafe":      {phases.CodeUnsafe.Fault("no quorum", nil), 5, 1},
+		"Unsafe":      {faults.CodeUnsafe.Fault("no quorum", nil), 5, 1},
 		"Interrupted": {context.Canceled, 130, 130},
 	} {
-		for kubeadm, want := range map[bool]phases.Code{false: c.hactl, true: c.kubeadm} {
+		for kubeadm, want := range map[bool]faults.Code{false: c.hactl, true: c.kubeadm} {
 			p := &cli.Program{Kubeadm: kubeadm}
 			if got := p.Explain(c.err).Code; got != want {
 				t.Errorf("%s: %s exits with %d, want %d", name, p.Name(), got, want)
@@ -147,9 +148,9 @@ func TestReleasedExitCodes(t *testing.T) {
 }
 
 func TestReleasedEventKinds(t *testing.T) {
-	got := fmt.Sprint([]phases.Kind{
-		phases.Started, phases.Progress, phases.Warning, phases.Unchanged,
-		phases.Skipped, phases.Finished, phases.Failed, phases.Undone,
+	got := fmt.Sprint([]workflow.Kind{
+		workflow.Started, workflow.Progress, workflow.Warning, workflow.Unchanged,
+		workflow.Skipped, workflow.Finished, workflow.Failed, workflow.Undone,
 	})
 	if want := "[started progress warning unchanged skipped finished failed undone]"; got != want {
 		t.Errorf("got %s, want %s", got, want)

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hactl/hactl/app/autorenew"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/app/certs"
+	"github.com/hactl/hactl/app/certs/autorenew"
 	"github.com/hactl/hactl/app/check"
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/datastore"
@@ -28,9 +28,9 @@ import (
 	"github.com/hactl/hactl/app/token"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/cmd/cli"
-	clustercmd "github.com/hactl/hactl/cmd/internal/cluster"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/internal/schematest"
+	clustercmd "github.com/hactl/hactl/cmd/cluster"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/testing/schematest"
 )
 
 const resultSchemas = "../docs/schemas/results/"

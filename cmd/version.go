@@ -11,7 +11,7 @@ import (
 
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // version is set by the build: go build -ldflags "-X …/cmd.version=v1.2.3".

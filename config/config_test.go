@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 var facts = Facts{

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"net/url"
 
-	"github.com/hactl/hactl/internal/ranges"
+	"github.com/hactl/hactl/config/ranges"
 )
 
 // Ranges returns the ranges for pods and Services.

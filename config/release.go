@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // Tags are the tags of the images that have versions of their own. "" means not known.

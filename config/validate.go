@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // Shapes that kubeadm v1.37 requires (util/version.go; cluster-bootstrap

@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // algorithms judges the settings that choose the algorithm of a key.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // Warnings returns what is valid but probably a mistake. A resolved configuration

@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/phases/shared/database"
+	"github.com/hactl/hactl/internal/etcd/database"
 )
 
 // largeStep is a script on an etcd host. Only run is measured.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/release"
 )
 
 const releaseConfig = "/root/release.yaml"

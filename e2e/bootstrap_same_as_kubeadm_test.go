@@ -24,8 +24,8 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/release"
 )
 
 // TestSameAsKubeadm runs kubeadm and hactl with the same configuration files on one
@@ -46,8 +46,8 @@ func TestSameAsKubeadm(t *testing.T) {
 		}
 	}
 	files, err := filepath.Glob("../config/kubeadm/testdata/interop/*.yaml")
-	if err != nil {
-		t.Fatal(err)
+	if len(files) == 0 {
+		t.Fatalf("no file matches (%v)", err)
 	}
 	compared := 0
 	for _, file := range files {

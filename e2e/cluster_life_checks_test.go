@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/lifetest"
+	"github.com/hactl/hactl/internal/testing/lifetest"
 )
 
 // isWell checks what must hold after every step.

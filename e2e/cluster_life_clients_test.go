@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/load"
-	"github.com/hactl/hactl/internal/lifetest"
+	"github.com/hactl/hactl/internal/testing/lifetest"
 )
 
 // connect starts new clients of the API, with the administrator's current kubeconfig.

@@ -14,7 +14,7 @@ import (
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/internal/released"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/lifetest"
+	"github.com/hactl/hactl/internal/testing/lifetest"
 )
 
 const (

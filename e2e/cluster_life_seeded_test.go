@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hactl/hactl/internal/lifetest"
+	"github.com/hactl/hactl/internal/testing/lifetest"
 )
 
 const livesFile = "lives.txt"

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/lifetest"
+	"github.com/hactl/hactl/internal/testing/lifetest"
 )
 
 // processSettings are the flags of each program that runs on a host, and the kubelet's configuration.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/lifetest"
+	"github.com/hactl/hactl/internal/testing/lifetest"
 )
 
 // take does one step while clients call the application and write to the cluster.

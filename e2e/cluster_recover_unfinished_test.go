@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
+	"github.com/hactl/hactl/etcd/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 )
@@ -127,15 +128,15 @@ func (f *fleetLab) givesUpReturnedMember(t *testing.T) {
 
 	// A host that joins by a node command gets the records from etcd.
 	joiner := f.Node("cp-1")
-	records := must(t, joiner, "cat", nodeinfo.HistoryFile)
+	records := must(t, joiner, "cat", history.HistoryFile)
 	mustHactl(t, joiner, "reset", "--force")
-	must(t, joiner, "rm", nodeinfo.HistoryFile)
+	must(t, joiner, "rm", history.HistoryFile)
 	mustHactl(t, survivor, "node", "remove", "cp-1", "--force")
 	invitation := mustHactl(t, survivor, "token", "create", "--control-plane").stdout
 	words := strings.Fields(strings.ReplaceAll(invitation[strings.Index(invitation, "hactl join"):], "\\", ""))
 	mustHactl(t, joiner, append(words[1:10], "--ignore-preflight-errors=SystemVerification")...)
 	id := strings.Fields(must(t, survivor, "sh", "-c", "hactl node facts | grep -m1 '^  clusterID'"))[1]
-	if got := must(t, joiner, "cat", nodeinfo.HistoryFile); !strings.Contains(got, strings.Trim(id, `"`)) {
+	if got := must(t, joiner, "cat", history.HistoryFile); !strings.Contains(got, strings.Trim(id, `"`)) {
 		t.Errorf("the records of a host that has joined lack the cluster %s:\n%s\nbefore:\n%s", id, got, records)
 	}
 }

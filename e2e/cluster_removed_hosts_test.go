@@ -11,7 +11,7 @@ import (
 
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // marked is the value of a ConfigMap that no removed host may keep.

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/e2e/internal/budget"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 const wantsEncryption = "---\napiVersion: hactl.io/v1alpha1\nkind: HighAvailability\nsecretsEncryption: true\n"

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/release"
 )
 
 const asAlice = "kubectl --kubeconfig alice.conf -n shop "

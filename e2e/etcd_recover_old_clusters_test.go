@@ -17,9 +17,9 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/release"
 )
 
 // TestRescue takes clusters of older kubeadm releases, one of them older than hactl can install,

@@ -19,10 +19,10 @@ import (
 	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // TestOldEtcd runs what a rescue does with etcd against older releases, as processes on loopback:
@@ -120,10 +120,10 @@ func verifyLoose(t *testing.T, client *etcd.Client, program string) {
 	defer files.Close()
 	save := &snapshot.Save{Host: files, Etcd: client, Head: snapshot.Head{Node: "m1"}, File: "/saved", Now: time.Now}
 	defer save.Close()
-	fatalIf(t, phases.Run(t.Context(), snapshot.SavePhases(), save, phases.Options{}))
+	fatalIf(t, workflow.Run(t.Context(), snapshot.SavePhases(), save, workflow.Options{}))
 	r := &snapshot.Rehearsal{Host: files, File: save.File, Program: program, Now: time.Now}
 	defer r.Close()
-	if err := phases.Run(t.Context(), snapshot.RehearsalPhases(), r, phases.Options{}); err != nil || len(r.Findings) > 0 {
+	if err := workflow.Run(t.Context(), snapshot.RehearsalPhases(), r, workflow.Options{}); err != nil || len(r.Findings) > 0 {
 		t.Errorf("verify: %v, %+v", err, r.Findings)
 	}
 }

@@ -5,8 +5,8 @@ package e2e
 import (
 	"testing"
 
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/release"
 )
 
 // editedCluster lets kubeadm make a control plane with manual changes and without

@@ -14,10 +14,10 @@ import (
 
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/porttest"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/etcdstep"
-	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/internal/etcd/etcdupgrade"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/testing/porttest"
 )
 
 // loneEtcd is one member as a process on loopback.
@@ -34,7 +34,7 @@ func TestRaftSnapshot(t *testing.T) {
 		e.with(t, version, func(c *etcd.Client) error {
 			began := time.Now()
 			defer func() { t.Logf("a snapshot of %s took %.1f s", version, time.Since(began).Seconds()) }()
-			return etcdstep.ForceSnapshot(t.Context(), host.NewLocal("/"), membership.WordFlags(e.flags), version, c)
+			return etcdupgrade.ForceSnapshot(t.Context(), host.NewLocal("/"), membership.WordFlags(e.flags), version, c)
 		})
 	}
 	force("3.5.32") // it must not count later

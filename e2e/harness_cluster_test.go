@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config/kubeadm/kubeadmtest"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/health"
 )
 

@@ -5,7 +5,7 @@ package e2e
 import (
 	"github.com/hactl/hactl/e2e/load"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/lifetest"
+	"github.com/hactl/hactl/internal/testing/lifetest"
 )
 
 // lifeLab is a cluster with an application, a local volume and the lab's operator, which goes through a life.

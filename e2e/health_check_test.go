@@ -14,7 +14,7 @@ import (
 
 	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
-	podcheck "github.com/hactl/hactl/phases/check"
+	podcheck "github.com/hactl/hactl/phases/health/check"
 )
 
 // breakage harms a cluster, and leaves its nodes Ready.

@@ -21,8 +21,8 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/faulttest"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/testing/faulttest"
 )
 
 // faultLab is a cluster with a name server outside, and with a pod on each node.
@@ -162,7 +162,7 @@ func (l faultLab) draw(t *testing.T, n *nodes.Node, random *rand.Rand, pattern s
 
 // fixesOf returns the commands that a repair offers as fixes.
 func fixesOf(r *cluster.RepairResult) (commands []string) {
-	var actions []nodeinfo.Action
+	var actions []faults.Action
 	for _, d := range r.Damage {
 		actions = append(actions, d.Fix.Commands()...)
 	}

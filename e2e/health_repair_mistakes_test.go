@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/mistaketest"
+	"github.com/hactl/hactl/internal/testing/mistaketest"
 )
 
 // editable is a file that people edit. Its program is a process, and works a script that asks it.

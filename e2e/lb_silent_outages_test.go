@@ -13,7 +13,7 @@ import (
 	"github.com/hactl/hactl/e2e/internal/delay"
 	"github.com/hactl/hactl/e2e/load"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/phases/shared/contact"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
 )
 
 // TestOutages takes API servers away without a word, and measures how soon clients are rid of them.
@@ -73,10 +73,10 @@ func (s *attended) shutdowns(t *testing.T) {
 // outage checks when the last new connection fails after a fault of a node, and when one that was
 // open to its API server ends.
 func (s *attended) outage(t *testing.T, n *nodes.Node, fresh, open time.Duration, begin, end func() error) {
-	var held *contact.Held
+	var held *apiprobe.Held
 	eventually(t, time.Minute, "a connection to "+n.Name(), func() (bool, string) {
 		var err error
-		if held, err = contact.Hold(t.Context(), s.Dial, s.endpoint, s.vip); err != nil {
+		if held, err = apiprobe.Hold(t.Context(), s.Dial, s.endpoint, s.vip); err != nil {
 			return false, err.Error()
 		}
 		name := load.NodeOf(held.Leaf.DNSNames)

@@ -19,7 +19,7 @@ func ports(t *testing.T, cp *nodes.Node) {
 	for name, test := range map[string]string{"host": "TestSystemdConformance", "kube": "TestServerConformance", "cri": "TestContainerd"} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), name+".test")
-			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-trimpath", "-vet=off", "-tags", "grpcnotrace,e2e", "-o", file, "../phases/port/"+name)
+			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-trimpath", "-vet=off", "-tags", "grpcnotrace,e2e", "-o", file, "../internal/port/"+name)
 			build.Env = append(os.Environ(), "CGO_ENABLED=0")
 			if out, err := build.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)

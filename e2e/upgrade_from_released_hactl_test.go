@@ -10,7 +10,7 @@ import (
 
 	"github.com/hactl/hactl/e2e/internal/released"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/schematest"
+	"github.com/hactl/hactl/internal/testing/schematest"
 )
 
 // TestReleasedCluster creates and uses a cluster with each released hactl, and then

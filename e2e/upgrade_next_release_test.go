@@ -6,9 +6,9 @@ import (
 	"cmp"
 	"testing"
 
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/release"
 )
 
 // nextRelease returns the newest release, as far as it can be had. The lab builds it with another Go.

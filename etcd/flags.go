@@ -8,7 +8,7 @@ import (
 	"path"
 	"strconv"
 
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // MetricsPort is where a member serves its metrics and its health, on the

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/porttest"
+	"github.com/hactl/hactl/internal/testing/porttest"
 )
 
 // lab is a cluster of real members in this process. Each lab has loopback

@@ -9,15 +9,14 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/hactl/hactl/internal/history"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/etcd/history"
 )
 
 // clustersError is an ErrClusters that keeps what each cluster has answered.
 type clustersError struct {
 	error
 	sides     []Report
-	histories []nodeinfo.History
+	histories []history.History
 }
 
 func (e clustersError) Unwrap() error { return e.error }
@@ -26,7 +25,7 @@ func (e clustersError) Unwrap() error { return e.error }
 func (e clustersError) Sides() []Report { return e.sides }
 
 // Histories returns what each of the Sides has recorded of its recoveries.
-func (e clustersError) Histories() []nodeinfo.History { return e.histories }
+func (e clustersError) Histories() []history.History { return e.histories }
 
 // side names the cluster of an answer. The ID is not enough: etcdutl gives every member that it restores with
 // its defaults the same one.
@@ -59,15 +58,15 @@ func (c *Client) withSides(ctx context.Context, err error, asked map[string]answ
 }
 
 // historyAt reads the records that one member has. That needs no quorum.
-func (c *Client) historyAt(ctx context.Context, at *member) nodeinfo.History {
+func (c *Client) historyAt(ctx context.Context, at *member) history.History {
 	ctx, cancel := c.bounded(ctx, c.patience)
 	defer cancel()
 	r, err := clientv3.NewKVFromKVClient(pb.NewKVClient(at.conn), nil).Get(ctx, history.Key, clientv3.WithSerializable())
 	switch {
 	case err != nil:
-		return nodeinfo.History{Damaged: true}
+		return history.History{Damaged: true}
 	case len(r.Kvs) == 0:
-		return nodeinfo.History{}
+		return history.History{}
 	}
 	return history.Decode(r.Kvs[0].Value)
 }

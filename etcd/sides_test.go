@@ -9,15 +9,14 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/history"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/etcd/split"
 )
 
 // TestSides: the error of two clusters has both, whichever has applied more.
 func TestSides(t *testing.T) {
 	all := []uint64{1, 2, 3}
-	unknown := nodeinfo.History{Damaged: true} // these members serve no keys
+	unknown := history.History{Damaged: true} // these members serve no keys
 	for _, applied := range []uint64{1, 99} {
 		client := serve(t,
 			&liar{cluster: 8, id: 9, applied: applied, stale: []uint64{9}},
@@ -53,14 +52,14 @@ func TestHistoriesOfSides(t *testing.T) {
 	oldID, newID := old.running["m1"].Server.Cluster().ID().String(), recovered.running["r1"].Server.Cluster().ID().String()
 	both := old.dial(old.client("m1"), recovered.client("r1"))
 	both.SetHealthLimit(time.Minute)
-	expect := func(when string, want map[string]nodeinfo.History, advised string) {
+	expect := func(when string, want map[string]history.History, advised string) {
 		t.Helper()
 		_, err := both.Health(t.Context())
 		found := split.Of(err)
 		if found == nil {
 			t.Fatalf("%s: no split in %v", when, err)
 		}
-		got, kept := map[string]nodeinfo.History{}, ""
+		got, kept := map[string]history.History{}, ""
 		for _, side := range found.Sides {
 			got[side.ClusterID] = side.History
 		}
@@ -83,12 +82,12 @@ func TestHistoriesOfSides(t *testing.T) {
 		put(l, data)
 		return list
 	}
-	expect("without records", map[string]nodeinfo.History{oldID: {}, newID: {Traces: true}}, "")
+	expect("without records", map[string]history.History{oldID: {}, newID: {Traces: true}}, "")
 	put(recovered, []byte("{damaged"))
-	expect("damaged", map[string]nodeinfo.History{oldID: {}, newID: {Damaged: true, Traces: true}}, "")
-	later := nodeinfo.History{Records: record(recovered, newID, oldID, 2), Traces: true}
-	expect("recorded", map[string]nodeinfo.History{oldID: {}, newID: later}, newID)
-	earlier := nodeinfo.History{Records: record(old, oldID, "1", 1)}
+	expect("damaged", map[string]history.History{oldID: {}, newID: {Damaged: true, Traces: true}}, "")
+	later := history.History{Records: record(recovered, newID, oldID, 2), Traces: true}
+	expect("recorded", map[string]history.History{oldID: {}, newID: later}, newID)
+	earlier := history.History{Records: record(old, oldID, "1", 1)}
 	old.kill("m2")
-	expect("without a quorum", map[string]nodeinfo.History{oldID: earlier, newID: later}, newID)
+	expect("without a quorum", map[string]history.History{oldID: earlier, newID: later}, newID)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // QuotaFlag sets the size at which a member makes the whole cluster refuse writes.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/templates/form"
 )
 

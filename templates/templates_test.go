@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 // golden compares objects with testdata/name.

@@ -14,10 +14,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
 )
 
 // BalancedMachine is what a control plane that balances for itself has beside
@@ -121,7 +121,7 @@ func BalancedInput() bootstrap.InitInput {
 // Init runs Init on the machine.
 func (b *BalancedMachine) Init(in bootstrap.InitInput) (*bootstrap.InitResult, *Log, error) {
 	l := &Log{}
-	r, err := bootstrap.Init(b.T.Context(), &app.App{Ports: b.With(b.Ports())}, in, func(string) {}, func(e phases.Event) { l.Events = append(l.Events, e) })
+	r, err := bootstrap.Init(b.T.Context(), &app.App{Ports: b.With(b.Ports())}, in, func(string) {}, func(e workflow.Event) { l.Events = append(l.Events, e) })
 	return r, l, err
 }
 

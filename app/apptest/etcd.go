@@ -11,8 +11,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 const PKIDir = "/etc/kubernetes/pki"

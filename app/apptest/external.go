@@ -10,8 +10,8 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // ExternalInit runs init on an etcd that others run.
@@ -28,7 +28,7 @@ func (w *World) ExternalInit(s etcd.Store, change func(*bootstrap.InitInput)) er
 	p.DialStore = func(context.Context, host.Files, *config.ExternalEtcd) (etcd.Store, func() error, error) {
 		return s, func() error { return nil }, nil
 	}
-	_, err := bootstrap.Init(w.T.Context(), &app.App{Ports: p}, in, func(string) {}, func(phases.Event) {})
+	_, err := bootstrap.Init(w.T.Context(), &app.App{Ports: p}, in, func(string) {}, func(workflow.Event) {})
 	return err
 }
 

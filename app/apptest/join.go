@@ -27,12 +27,13 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
 	"github.com/hactl/hactl/internal/defaults"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
-	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 const EtcdManifest = "/etc/kubernetes/manifests/etcd.yaml"
@@ -210,7 +211,7 @@ func (w *JoinWorld) discovery(_ context.Context, t *discovery.Task) (*discovery.
 	}
 	if d := t.Discovery.Token; d != nil && len(d.CACertHashes) > 0 {
 		if cas, err := certs.ParseCerts(f.CA); err != nil || !slices.Contains(d.CACertHashes, certs.Pin(cas[0])) {
-			return nil, phases.CodeUnsafe.Fault("the server does not belong to the cluster", err, "check where the endpoint leads")
+			return nil, faults.CodeUnsafe.Fault("the server does not belong to the cluster", err, "check where the endpoint leads")
 		}
 	}
 	f.Kubeconfig = KubeconfigOf(f.Server, f.CA, &api.AuthInfo{Token: KnownToken})
@@ -245,9 +246,9 @@ func (w *JoinWorld) healthy(_ context.Context, url string) error {
 }
 
 // Join runs Join in the world; watch, if not nil, sees every event.
-func (w *JoinWorld) Join(ctx context.Context, in bootstrap.JoinInput, watch func(phases.Event)) (*bootstrap.Joined, *Log, error) {
+func (w *JoinWorld) Join(ctx context.Context, in bootstrap.JoinInput, watch func(workflow.Event)) (*bootstrap.Joined, *Log, error) {
 	l := &Log{}
-	r, err := bootstrap.Join(ctx, &app.App{Ports: w.Ports()}, in, func(s string) { l.Titles = append(l.Titles, s) }, func(e phases.Event) {
+	r, err := bootstrap.Join(ctx, &app.App{Ports: w.Ports()}, in, func(s string) { l.Titles = append(l.Titles, s) }, func(e workflow.Event) {
 		l.Events = append(l.Events, e)
 		if watch != nil {
 			watch(e)

@@ -9,8 +9,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases/port/kube"
 )
 
 // usualDirs are where hactl chooses the names of files. Elsewhere, users do.

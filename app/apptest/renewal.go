@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // other is the name of the certificate of another node's API server.

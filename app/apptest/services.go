@@ -2,8 +2,8 @@ package apptest
 
 import (
 	"github.com/hactl/hactl/internal/defaults"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // updateServices makes the timers of init run a copy of hactl, as on a real machine.

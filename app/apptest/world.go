@@ -29,14 +29,14 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/defaults"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/cri/critest"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/host/hosttest"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
-	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/cri/critest"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // What the user gives, to be looked for where it must not stand.
@@ -277,15 +277,15 @@ func Input() bootstrap.InitInput {
 // Log is what a run told.
 type Log struct {
 	Titles []string
-	Events []phases.Event
+	Events []workflow.Event
 }
 
 // Ends are how the phases ended, by their paths.
-func (l *Log) Ends() map[string]phases.Kind {
-	ends := map[string]phases.Kind{}
+func (l *Log) Ends() map[string]workflow.Kind {
+	ends := map[string]workflow.Kind{}
 	for _, e := range l.Events {
 		switch e.Kind {
-		case phases.Finished, phases.Unchanged, phases.Skipped, phases.Failed:
+		case workflow.Finished, workflow.Unchanged, workflow.Skipped, workflow.Failed:
 			if !e.Group {
 				ends[e.Phase] = e.Kind
 			}
@@ -295,9 +295,9 @@ func (l *Log) Ends() map[string]phases.Kind {
 }
 
 // Init runs Init in the world; watch, if not nil, sees every event.
-func (w *World) Init(ctx context.Context, in bootstrap.InitInput, watch func(phases.Event)) (*bootstrap.InitResult, *Log, error) {
+func (w *World) Init(ctx context.Context, in bootstrap.InitInput, watch func(workflow.Event)) (*bootstrap.InitResult, *Log, error) {
 	l := &Log{}
-	r, err := bootstrap.Init(ctx, &app.App{Ports: w.Ports()}, in, func(s string) { l.Titles = append(l.Titles, s) }, func(e phases.Event) {
+	r, err := bootstrap.Init(ctx, &app.App{Ports: w.Ports()}, in, func(s string) { l.Titles = append(l.Titles, s) }, func(e workflow.Event) {
 		l.Events = append(l.Events, e)
 		if watch != nil {
 			watch(e)
@@ -348,7 +348,7 @@ func (w *World) Names() []string {
 	return list
 }
 
-func Silent(phases.Event) {}
+func Silent(workflow.Event) {}
 
 // Without removes an object from the cluster.
 func (w *World) Without(obj kube.Object) {
@@ -385,7 +385,7 @@ func (w *World) Must(in bootstrap.InitInput) {
 // Warns says whether a warning has the text.
 func (l *Log) Warns(text string) bool {
 	for _, e := range l.Events {
-		if e.Kind == phases.Warning && strings.Contains(e.Reason, text) {
+		if e.Kind == workflow.Warning && strings.Contains(e.Reason, text) {
 			return true
 		}
 	}

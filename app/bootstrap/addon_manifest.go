@@ -6,7 +6,7 @@ import (
 	"path"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
 )
 
@@ -27,8 +27,8 @@ func (*Manifest) Document() {}
 // AddonManifest returns what the one phase of addon that in names would put
 // into the cluster. It needs neither a cluster nor a container runtime and
 // changes nothing.
-func AddonManifest(ctx context.Context, a *app.App, in InitInput, notify func(phases.Event)) (*Manifest, error) {
-	only, err := phases.Resolve(InitPhases(), in.Only)
+func AddonManifest(ctx context.Context, a *app.App, in InitInput, notify func(workflow.Event)) (*Manifest, error) {
+	only, err := workflow.Resolve(InitPhases(), in.Only)
 	if err != nil {
 		return nil, err
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/wait"
 )
 
 const nodeIPFlag = "node-ip"

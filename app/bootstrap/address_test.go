@@ -8,7 +8,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 func TestUnspecifiedAddress(t *testing.T) {

@@ -11,16 +11,16 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
 )
 
 // initAs runs init under the name of a program.
 func initAs(w *apptest.World, program string, in bootstrap.InitInput) error {
 	a := &app.App{Ports: w.Ports()}
 	a.Program = program
-	_, err := bootstrap.Init(w.T.Context(), a, in, func(string) {}, func(phases.Event) {})
+	_, err := bootstrap.Init(w.T.Context(), a, in, func(string) {}, func(workflow.Event) {})
 	return err
 }
 
@@ -58,7 +58,7 @@ func TestJoinWithoutCluster(t *testing.T) {
 			a.Program, in.Config.DryRun = c.program, c.dryRun
 			in.Config.Discovery.Token.Token = kubeadmsToken
 			a.Discovery = func(context.Context, *discovery.Task) (*discovery.Found, error) { return nil, apptest.RefusedDial() }
-			_, err := bootstrap.Join(t.Context(), a, in, func(string) {}, func(e phases.Event) { said += e.Reason })
+			_, err := bootstrap.Join(t.Context(), a, in, func(string) {}, func(e workflow.Event) { said += e.Reason })
 			if (err == nil) != c.works || strings.Contains(said, "example cluster") != c.works {
 				t.Errorf("%s: %v; events: %s", name, err, said)
 			}

@@ -13,8 +13,8 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // aloneInput runs phase load-balancer alone.
@@ -37,7 +37,7 @@ func TestBalancingCredential(t *testing.T) {
 		role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "hactl:load-balancer"}}
 		must(t, b.API.Delete(t.Context(), role))
 		ends := ofBalancing(b.MustInit(aloneInput()))
-		if ends["load-balancer/kubeconfig"] != phases.Finished || ends["load-balancer/sync"] != phases.Finished || b.Text(t, apptest.SyncFile) != unit {
+		if ends["load-balancer/kubeconfig"] != workflow.Finished || ends["load-balancer/sync"] != workflow.Finished || b.Text(t, apptest.SyncFile) != unit {
 			t.Errorf("an older unit: %v\n%s", ends, b.Text(t, apptest.SyncFile))
 		}
 		checkCredential(b, t)
@@ -47,12 +47,12 @@ func TestBalancingCredential(t *testing.T) {
 			"another endpoint": strings.ReplaceAll(made, "10.0.0.100", "10.0.0.101"),
 		} {
 			b.File(apptest.FollowerConf, text, 0o600)
-			if ends := ofBalancing(b.MustInit(aloneInput())); ends["load-balancer/kubeconfig"] != phases.Finished {
+			if ends := ofBalancing(b.MustInit(aloneInput())); ends["load-balancer/kubeconfig"] != workflow.Finished {
 				t.Errorf("%s: %v", reason, ends)
 			}
 			checkCredential(b, t)
 		}
-		if diff := cmp.Diff(allBalancing(phases.Unchanged), ofBalancing(b.MustInit(aloneInput()))); diff != "" {
+		if diff := cmp.Diff(allBalancing(workflow.Unchanged), ofBalancing(b.MustInit(aloneInput()))); diff != "" {
 			t.Errorf("again: -want +got\n%s", diff)
 		}
 	})
@@ -111,7 +111,7 @@ func TestBalancingCredentialExternalCA(t *testing.T) {
 		}
 		warned := 0
 		for _, e := range l.Events {
-			if e.Kind == phases.Warning && strings.Contains(e.Reason, "hactl:load-balancers") {
+			if e.Kind == workflow.Warning && strings.Contains(e.Reason, "hactl:load-balancers") {
 				warned++
 			}
 		}

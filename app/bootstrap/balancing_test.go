@@ -14,21 +14,22 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/preflight"
-	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // ofBalancing are the ends of phase load-balancer.
-func ofBalancing(l *apptest.Log) map[string]phases.Kind {
+func ofBalancing(l *apptest.Log) map[string]workflow.Kind {
 	ends := l.Ends()
-	maps.DeleteFunc(ends, func(path string, _ phases.Kind) bool { return !optional(path) })
+	maps.DeleteFunc(ends, func(path string, _ workflow.Kind) bool { return !optional(path) })
 	return ends
 }
 
-func allBalancing(k phases.Kind) map[string]phases.Kind {
-	return map[string]phases.Kind{
+func allBalancing(k workflow.Kind) map[string]workflow.Kind {
+	return map[string]workflow.Kind{
 		"load-balancer/haproxy": k, "load-balancer/keepalived": k, "load-balancer/kubeconfig": k, "load-balancer/sync": k,
 	}
 }
@@ -36,7 +37,7 @@ func allBalancing(k phases.Kind) map[string]phases.Kind {
 func TestBalancing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := apptest.NewBalanced(apptest.NewWorld(t), "10.0.0.11")
-		if diff := cmp.Diff(allBalancing(phases.Finished), ofBalancing(b.MustInit(apptest.BalancedInput()))); diff != "" {
+		if diff := cmp.Diff(allBalancing(workflow.Finished), ofBalancing(b.MustInit(apptest.BalancedInput()))); diff != "" {
 			t.Errorf("a first run makes everything: -want +got\n%s", diff)
 		}
 		var all strings.Builder
@@ -48,7 +49,7 @@ func TestBalancing(t *testing.T) {
 			t.Errorf("no later node learns of it: %q", slices.Sorted(maps.Keys(b.Objects())))
 		}
 		before, changes := b.Snapshot(), b.Changes.Load()
-		if diff := cmp.Diff(allBalancing(phases.Unchanged), ofBalancing(b.MustInit(apptest.BalancedInput()))); diff != "" {
+		if diff := cmp.Diff(allBalancing(workflow.Unchanged), ofBalancing(b.MustInit(apptest.BalancedInput()))); diff != "" {
 			t.Errorf("a second run finds everything: -want +got\n%s", diff)
 		}
 		if n := b.Changes.Load() - changes; n > 0 {
@@ -56,12 +57,12 @@ func TestBalancing(t *testing.T) {
 		}
 		// What a phase alone is not told, the cluster tells.
 		in := bootstrap.InitInput{Config: &config.Init{}, Only: []string{"load-balancer"}, SetFlags: []string{}}
-		if diff := cmp.Diff(allBalancing(phases.Unchanged), ofBalancing(b.MustInit(in))); diff != "" {
+		if diff := cmp.Diff(allBalancing(workflow.Unchanged), ofBalancing(b.MustInit(in))); diff != "" {
 			t.Errorf("alone: -want +got\n%s", diff)
 		}
 		other := apptest.BalancedInput()
 		other.Config.Cluster.LoadBalancer.RouterID = 7
-		if _, _, err := b.Init(other); err == nil || app.Explain(err).Code != phases.CodeUnsafe {
+		if _, _, err := b.Init(other); err == nil || app.Explain(err).Code != faults.CodeUnsafe {
 			t.Errorf("another configuration: %v", err)
 		}
 	})
@@ -77,7 +78,7 @@ func TestBalancingDryRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
-		if diff := cmp.Diff(allBalancing(phases.Finished), ofBalancing(l)); diff != "" {
+		if diff := cmp.Diff(allBalancing(workflow.Finished), ofBalancing(l)); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}
 		var told []string
@@ -124,7 +125,7 @@ func TestBalancingKilled(t *testing.T) {
 				t.Errorf("killed at change %d, it ends well", at)
 			}
 			b.MustInit(in)
-			if diff := cmp.Diff(allBalancing(phases.Unchanged), ofBalancing(b.MustInit(in))); diff != "" {
+			if diff := cmp.Diff(allBalancing(workflow.Unchanged), ofBalancing(b.MustInit(in))); diff != "" {
 				t.Errorf("killed at change %d, a third run: -want +got\n%s", at, diff)
 			}
 			if b.Text(t, "/var/lib/hactl/lb/haproxy.pending")+b.Text(t, "/var/lib/hactl/lb/keepalived.pending") != "" {
@@ -188,7 +189,7 @@ func TestBalancingJoin(t *testing.T) {
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
-		if diff := cmp.Diff(allBalancing(phases.Finished), ofBalancing(l)); diff != "" {
+		if diff := cmp.Diff(allBalancing(workflow.Finished), ofBalancing(l)); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}
 		own := b.Text(t, apptest.KeepalivedFile)
@@ -206,7 +207,7 @@ func TestBalancingJoin(t *testing.T) {
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
-		if diff := cmp.Diff(allBalancing(phases.Unchanged), ofBalancing(l)); diff != "" {
+		if diff := cmp.Diff(allBalancing(workflow.Unchanged), ofBalancing(l)); diff != "" {
 			t.Errorf("again: -want +got\n%s", diff)
 		}
 	})
@@ -214,7 +215,7 @@ func TestBalancingJoin(t *testing.T) {
 
 func joinOf(w *apptest.JoinWorld, b *apptest.BalancedMachine, in bootstrap.JoinInput) (*apptest.Log, error) {
 	l := &apptest.Log{}
-	_, err := bootstrap.Join(w.T.Context(), &app.App{Ports: b.With(w.Ports())}, in, func(string) {}, func(e phases.Event) { l.Events = append(l.Events, e) })
+	_, err := bootstrap.Join(w.T.Context(), &app.App{Ports: b.With(w.Ports())}, in, func(string) {}, func(e workflow.Event) { l.Events = append(l.Events, e) })
 	return l, err
 }
 

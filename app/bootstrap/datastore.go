@@ -8,8 +8,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/phases/datastore"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // datastoreTask is for a control plane, whose data may be elsewhere than in etcd.

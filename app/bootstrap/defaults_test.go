@@ -10,8 +10,8 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/certs/autorenew"
 )
 
 func refuseTimer(w *apptest.World) {

@@ -7,13 +7,14 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/encryption"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/rotation"
+	"github.com/hactl/hactl/phases/controlplane/encryption"
 )
 
 // chooseEncryption gives the API server of a new cluster the key file if the configuration asks
@@ -29,7 +30,7 @@ func chooseEncryption(ctx context.Context, m *app.Machine, in InitInput) error {
 	}
 	if in.AllowEtcdData && !hasKey && atrest.ModeOf(c) == atrest.Enabled {
 		fixes := append(atrest.RestoreFixes(c), "if that data is not encrypted, run init without encryption, and then: hactl encryption enable")
-		return phases.CodeUnsafe.Fault("a new encryption key would not fit the existing data of etcd", nil, fixes...)
+		return faults.CodeUnsafe.Fault("a new encryption key would not fit the existing data of etcd", nil, fixes...)
 	}
 	return nil
 }
@@ -42,16 +43,16 @@ func decrypts(m *app.Machine, c *config.Cluster) func(context.Context, etcd.Stor
 }
 
 // controlPlanePhase writes the manifests, after key has provided the API server's key file.
-func controlPlanePhase(key phases.Phase[encryption.Setup]) phases.Phase[app.NodeTasks] {
-	p := phases.Lift(controlplane.Phase(), func(t *app.NodeTasks) *controlplane.Task { return &t.ControlPlane })
-	p.Phases = slices.Insert(p.Phases, 0, phases.Lift(key, func(t *app.NodeTasks) *encryption.Setup { return &t.Encryption }))
+func controlPlanePhase(key workflow.Phase[encryption.Setup]) workflow.Phase[app.NodeTasks] {
+	p := workflow.Lift(controlplane.Phase(), func(t *app.NodeTasks) *controlplane.Task { return &t.ControlPlane })
+	p.Phases = slices.Insert(p.Phases, 0, workflow.Lift(key, func(t *app.NodeTasks) *encryption.Setup { return &t.Encryption }))
 	return p
 }
 
 // uploadConfigPhase stores the configuration, and the sealed key that goes with it.
-func uploadConfigPhase() phases.Phase[Initial] {
-	p := phases.Lift(publish.ConfigPhase(), func(s *Initial) *publish.Task { return &s.Publish })
-	p.Phases = append(p.Phases, phases.Lift(encryption.SharePhase(), func(s *Initial) *encryption.Setup { return &s.Encryption }))
+func uploadConfigPhase() workflow.Phase[Initial] {
+	p := workflow.Lift(publish.ConfigPhase(), func(s *Initial) *publish.Task { return &s.Publish })
+	p.Phases = append(p.Phases, workflow.Lift(encryption.SharePhase(), func(s *Initial) *encryption.Setup { return &s.Encryption }))
 	return p
 }
 
@@ -66,5 +67,5 @@ func (j *joiner) refuseDuringRotation(ctx context.Context) error {
 // fetchKey finds out whether the node will get the key for encryption at rest.
 func (r *rehearsal) fetchKey(ctx context.Context, t encryption.Setup) error {
 	t.Files, t.API = r.files, r.admin
-	return app.WithoutPhase(phases.Run(ctx, []phases.Phase[encryption.Setup]{encryption.FetchPhase()}, &t, phases.Options{}))
+	return app.WithoutPhase(workflow.Run(ctx, []workflow.Phase[encryption.Setup]{encryption.FetchPhase()}, &t, workflow.Options{}))
 }

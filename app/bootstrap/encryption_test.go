@@ -10,10 +10,10 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/rotation"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 )
 
 const (
@@ -72,12 +72,12 @@ func TestJoinGetsEncryptionKey(t *testing.T) {
 		if err := w.API.Delete(t.Context(), atrest.Secret()); err != nil {
 			t.Fatal(err)
 		}
-		refusedJoin(w, apptest.Plane(), phases.CodePreflight, "cannot get the key")
+		refusedJoin(w, apptest.Plane(), faults.CodePreflight, "cannot get the key")
 		if err := atrest.Publish(t.Context(), w.API, w.First.Host); err != nil {
 			t.Fatal(err)
 		}
 		w.File(atRestFile, old, 0o600)
-		refusedJoin(w, apptest.Plane(), phases.CodePreflight, "other encryption keys")
+		refusedJoin(w, apptest.Plane(), faults.CodePreflight, "other encryption keys")
 		w.Gone(atRestFile)
 		w.MustJoin(apptest.Plane())
 		if string(w.Read(w.Host, atRestFile)) != rotated || !strings.Contains(string(w.Read(w.Host, atRestManifest)), atRestFile) {
@@ -93,7 +93,7 @@ func TestJoinDuringRotation(t *testing.T) {
 		if err := (rotation.Store{API: w.API}).Begin(t.Context(), r); err != nil {
 			t.Fatal(err)
 		}
-		refusedJoin(w, apptest.Plane(), phases.CodeUnsafe, "must wait")
+		refusedJoin(w, apptest.Plane(), faults.CodeUnsafe, "must wait")
 		w.MustJoin(apptest.Worker())
 	})
 }

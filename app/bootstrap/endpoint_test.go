@@ -13,8 +13,9 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/endpoint"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/lb/lbcheck"
 )
 
 // deaf is a balancer whose packets nobody answers.
@@ -37,7 +38,7 @@ func beside(t *testing.T) func(context.Context) (net.Conn, error) {
 // after.
 func aboutEndpoint(l *apptest.Log) (list []string) {
 	for _, e := range l.Events {
-		if e.Kind == phases.Warning && (e.Phase == endpoint.PhaseName || strings.Contains(e.Reason, "LoadBalancer: ")) {
+		if e.Kind == workflow.Warning && (e.Phase == lbcheck.PhaseName || strings.Contains(e.Reason, "LoadBalancer: ")) {
 			list = append(list, e.Phase+": "+e.Reason)
 		}
 	}
@@ -53,7 +54,7 @@ func TestInitEndpointTaken(t *testing.T) {
 			w.Balancer = beside(t)
 			in := apptest.Input()
 			in.Config.DryRun = dry
-			refused(w, in, phases.CodePreflight, "LoadBalancer: another cluster", "--control-plane-endpoint")
+			refused(w, in, faults.CodePreflight, "LoadBalancer: another cluster", "--control-plane-endpoint")
 
 			in = apptest.Input()
 			in.Config.DryRun, in.Config.Node.IgnorePreflight = dry, []string{"LoadBalancer"}
@@ -82,7 +83,7 @@ func TestInitEndpointOfSameCA(t *testing.T) {
 		for _, name := range []string{"ca.crt", "ca.key"} {
 			w.File("/etc/kubernetes/pki/"+name, string(first.MustRead("/etc/kubernetes/pki/"+name)), 0o600)
 		}
-		refused(w, apptest.Input(), phases.CodePreflight, "is up already", "hactl token create --control-plane")
+		refused(w, apptest.Input(), faults.CodePreflight, "is up already", "hactl token create --control-plane")
 	})
 }
 
@@ -161,7 +162,7 @@ func TestEndpointElsewhere(t *testing.T) {
 		}
 		c := apptest.Input().Config
 		c.Local.Port = 6443
-		n := &endpoint.Node{Files: p.Host, Config: c, Addresses: p.Addresses, Dial: p.DialTCP, Resolve: p.Resolve, Now: p.Now}
+		n := &lbcheck.Node{Files: p.Host, Config: c, Addresses: p.Addresses, Dial: p.DialTCP, Resolve: p.Resolve, Now: p.Now}
 		list, err := n.Elsewhere(t.Context(), "lb.example.com")
 		if err != nil || len(list) != 1 || list[0].String() != "10.0.0.12" {
 			t.Errorf("elsewhere is %v, %v", list, err)

@@ -12,7 +12,7 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // An init on external etcd may run again on its own data, and nobody else's
@@ -38,7 +38,7 @@ func TestInitOnExternalEtcd(t *testing.T) {
 
 		second := apptest.NewEtcdUser(t)
 		x := app.Explain(second.ExternalInit(s, nil))
-		if x.Code != phases.CodePreflight || !strings.Contains(x.What+x.Why, "another CA") && !strings.Contains(fmt.Sprint(x), "holds data already") {
+		if x.Code != faults.CodePreflight || !strings.Contains(x.What+x.Why, "another CA") && !strings.Contains(fmt.Sprint(x), "holds data already") {
 			t.Errorf("another machine: %+v", x)
 		}
 		if second.Changes.Load() != 0 {

@@ -19,7 +19,8 @@ import (
 	appcerts "github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // sign does what the people of an external CA do with a request.
@@ -81,7 +82,7 @@ func TestExternalCA(t *testing.T) {
 			t.Helper()
 			before := w.Snapshot()
 			_, _, err := w.Init(t.Context(), externalInput(), nil)
-			if x := app.Explain(err); x.Code != phases.CodePreflight || len(x.Fix) == 0 {
+			if x := app.Explain(err); x.Code != faults.CodePreflight || len(x.Fix) == 0 {
 				t.Errorf("%s: %v", when, x)
 			}
 			if len(before) != len(w.Snapshot()) {
@@ -90,7 +91,7 @@ func TestExternalCA(t *testing.T) {
 		}
 		refused("without certificates")
 		for range 2 { // the second run finds everything
-			r, err := appcerts.SigningRequests(t.Context(), &app.App{Ports: w.Ports()}, appcerts.RequestsInput{Config: externalInput().Config, KubeconfigDir: config.KubernetesDir}, func(phases.Event) {})
+			r, err := appcerts.SigningRequests(t.Context(), &app.App{Ports: w.Ports()}, appcerts.RequestsInput{Config: externalInput().Config, KubeconfigDir: config.KubernetesDir}, func(workflow.Event) {})
 			if err != nil || len(r.Requests) != 12 {
 				t.Fatal(r, err)
 			}
@@ -136,7 +137,7 @@ func TestExternalCA(t *testing.T) {
 		if manifest := w.Read("/etc/kubernetes/manifests/kube-controller-manager.yaml"); !bytes.Contains(manifest, []byte("--cluster-signing-key-file=\n")) {
 			t.Error("kube-controller-manager is to sign with a key that is not here")
 		}
-		_, err = appcerts.UserKubeconfig(t.Context(), &app.App{Ports: w.Ports()}, appcerts.UserInput{Access: apptest.Access(), Name: "jane", Validity: time.Hour}, func(phases.Event) {})
+		_, err = appcerts.UserKubeconfig(t.Context(), &app.App{Ports: w.Ports()}, appcerts.UserInput{Access: apptest.Access(), Name: "jane", Validity: time.Hour}, func(workflow.Event) {})
 		if !errors.Is(err, certs.ErrExternalCA) {
 			t.Errorf("a certificate for a user: %v", err)
 		}

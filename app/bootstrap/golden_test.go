@@ -18,10 +18,11 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // dryRun runs init in a world and checks that nothing happened to it.
@@ -67,7 +68,7 @@ func TestDryRunWithoutSystemd(t *testing.T) {
 		w := apptest.NewWorld(t)
 		w.Host.BreakServices(&host.ManagerError{Err: errors.New("no bus")})
 		r, l := dryRun(t, w, apptest.Input())
-		if l.Ends()["kubelet-start"] != phases.Finished {
+		if l.Ends()["kubelet-start"] != workflow.Finished {
 			t.Errorf("ends of the phases: %v", l.Ends())
 		}
 		if !l.Warns("cannot determine whether the kubelet is a service of this machine") {
@@ -95,8 +96,8 @@ func TestDryRun(t *testing.T) {
 		"New": {"everything would be made", func(*testing.T, *apptest.World) {}, "dryrun-new"},
 		"Half": {"an earlier run was interrupted", func(t *testing.T, w *apptest.World) {
 			ctx, cancel := context.WithCancelCause(t.Context())
-			_, _, err := w.Init(ctx, apptest.Input(), func(e phases.Event) {
-				if e.Phase == "upload-config/kubeadm" && e.Kind == phases.Finished {
+			_, _, err := w.Init(ctx, apptest.Input(), func(e workflow.Event) {
+				if e.Phase == "upload-config/kubeadm" && e.Kind == workflow.Finished {
 					cancel(app.ErrInterrupted)
 				}
 			})
@@ -123,7 +124,7 @@ func TestDryRun(t *testing.T) {
 					t.Fatal(err)
 				}
 				goldentest.Check(t, c.golden+".golden", text.String())
-				if end := l.Ends()["preflight"]; end != phases.Finished {
+				if end := l.Ends()["preflight"]; end != workflow.Finished {
 					t.Errorf("%s: preflight is %s", c.reason, end)
 				}
 			})
@@ -252,11 +253,11 @@ func TestRefused(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		change func(*bootstrap.InitInput)
-		code   phases.Code
+		code   faults.Code
 	}{
-		"Phase":     {"there is no such phase", func(in *bootstrap.InitInput) { in.Skip = []string{"cert"} }, phases.CodeUsage},
-		"Setting":   {"a setting is not valid", func(in *bootstrap.InitInput) { in.Config.Node.Name = "-x-" }, phases.CodeUsage},
-		"Preflight": {"the machine cannot become a node", func(in *bootstrap.InitInput) { in.Config.Cluster.Version = "v1.36.0" }, phases.CodePreflight},
+		"Phase":     {"there is no such phase", func(in *bootstrap.InitInput) { in.Skip = []string{"cert"} }, faults.CodeUsage},
+		"Setting":   {"a setting is not valid", func(in *bootstrap.InitInput) { in.Config.Node.Name = "-x-" }, faults.CodeUsage},
+		"Preflight": {"the machine cannot become a node", func(in *bootstrap.InitInput) { in.Config.Cluster.Version = "v1.36.0" }, faults.CodePreflight},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

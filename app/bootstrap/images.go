@@ -6,15 +6,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // Images lists the images that a control plane of a new cluster needs. A version label
 // is looked up; a warning reports a failure.
 func Images(ctx context.Context, a *app.App, c *config.Init) (list, warnings []string, err error) {
-	if err := completeCluster(ctx, a.Ports, c, func(e phases.Event) { warnings = append(warnings, e.Reason) }); err != nil {
+	if err := completeCluster(ctx, a.Ports, c, func(e workflow.Event) { warnings = append(warnings, e.Reason) }); err != nil {
 		return nil, warnings, err
 	}
 	a.PreferNewEtcd(&c.Cluster)
@@ -31,7 +31,7 @@ func workerImages(c *config.Cluster) []string {
 
 // completeCluster sets the defaults, validates the settings of the cluster, and looks up a
 // version label.
-func completeCluster(ctx context.Context, p app.Ports, c *config.Init, notify func(phases.Event)) (err error) {
+func completeCluster(ctx context.Context, p app.Ports, c *config.Init, notify func(workflow.Event)) (err error) {
 	c.Default()
 	if problems := append(c.Cluster.Validate(), c.Cluster.InstallProblems()...); len(problems) > 0 {
 		return &config.InvalidError{Problems: problems}
@@ -45,8 +45,8 @@ func completeCluster(ctx context.Context, p app.Ports, c *config.Init, notify fu
 // PullImages pulls the images that a control-plane node needs and the
 // machine lacks, all at the same time, and returns all that are needed. It
 // is a use case of one phase.
-func PullImages(ctx context.Context, a *app.App, c *config.Init, notify func(phases.Event)) ([]string, error) {
-	if err := completeCluster(ctx, a.Ports, c, func(e phases.Event) { notify(a.Warning(e.Reason)) }); err != nil {
+func PullImages(ctx context.Context, a *app.App, c *config.Init, notify func(workflow.Event)) ([]string, error) {
+	if err := completeCluster(ctx, a.Ports, c, func(e workflow.Event) { notify(a.Warning(e.Reason)) }); err != nil {
 		return nil, err
 	}
 	t := &preflight.Task{}
@@ -65,7 +65,7 @@ type NamedImages struct {
 }
 
 // PullNamedImages is PullImages for a list. Without a socket, it looks for the runtime.
-func PullNamedImages(ctx context.Context, a *app.App, socket string, in NamedImages, notify func(phases.Event)) ([]string, error) {
+func PullNamedImages(ctx context.Context, a *app.App, socket string, in NamedImages, notify func(workflow.Event)) ([]string, error) {
 	t, pulled := &preflight.Task{Images: in.Images}, slices.Clone(in.Images)
 	if in.Fallback != "" {
 		t.AllowFallback(in.Images[0], preflight.Fallback{Image: in.Fallback, Take: func() { pulled[0] = in.Fallback }})
@@ -74,7 +74,7 @@ func PullNamedImages(ctx context.Context, a *app.App, socket string, in NamedIma
 	return pulled, err
 }
 
-func pull(ctx context.Context, a *app.App, socket string, t *preflight.Task, notify func(phases.Event)) (err error) {
+func pull(ctx context.Context, a *app.App, socket string, t *preflight.Task, notify func(workflow.Event)) (err error) {
 	if socket == "" {
 		if socket, err = cri.Detect(ctx, a.Host); err != nil {
 			return err
@@ -83,5 +83,5 @@ func pull(ctx context.Context, a *app.App, socket string, t *preflight.Task, not
 	runtime, hangUp := a.DialRuntime(socket)
 	defer hangUp()
 	t.Runtime = runtime
-	return phases.Run(ctx, []phases.Phase[preflight.Task]{preflight.ImagesPhase()}, t, phases.Options{Notify: notify})
+	return workflow.Run(ctx, []workflow.Phase[preflight.Task]{preflight.ImagesPhase()}, t, workflow.Options{Notify: notify})
 }

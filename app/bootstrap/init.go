@@ -8,35 +8,35 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/certs/usercopy"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/claim"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/joincommand"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/certs/autorenew"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/controlplane/encryption"
+	"github.com/hactl/hactl/phases/controlplane/hardening"
+	"github.com/hactl/hactl/phases/controlplane/ready"
 	"github.com/hactl/hactl/phases/datastore"
-	"github.com/hactl/hactl/phases/encryption"
-	"github.com/hactl/hactl/phases/hardening"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/joincommand"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/node"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/ready"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/machine/prepare"
+	"github.com/hactl/hactl/phases/node/identity"
+	"github.com/hactl/hactl/phases/node/kubelet"
+	"github.com/hactl/hactl/phases/node/marknode"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 	"github.com/hactl/hactl/templates/patch"
 )
 
@@ -107,42 +107,42 @@ type Initial struct {
 }
 
 // InitPhases is init, from top to bottom.
-func InitPhases() []phases.Phase[Initial] {
-	return []phases.Phase[Initial]{
-		phases.Lift(claim.InitPhase(), func(s *Initial) *claim.Init { return &s.claim }),
-		phases.Lift(preflight.InitPhase(), func(s *Initial) *preflight.Task { return &s.Preflight }),
-		phases.Lift(identity.KeepPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
-		phases.Lift(claim.JournalPhase(), func(s *Initial) *claim.Journal { return &s.Journal }),
-		phases.Lift(pki.Phase(), func(s *Initial) *pki.Task { return &s.PKI }),
-		phases.Lift(kubeconfig.Phase(), func(s *Initial) *kubeconfig.Task { return &s.Kubeconfig }),
-		phases.Lift(member.Phase(), func(s *Initial) *member.Task { return &s.Member }),
-		phases.Lift(datastore.Phase(), func(s *Initial) *datastore.Task { return &s.Datastore }),
-		phases.Lift(hardening.FilesPhase(), (*Initial).HardeningTask),
-		phases.Lift(controlPlanePhase(encryption.CreatePhase()), func(s *Initial) *app.NodeTasks { return &s.NodeTasks }),
-		phases.Lift(kubelet.StartPhase(), func(s *Initial) *kubelet.Task { return &s.Kubelet }),
-		andThen(phases.Lift(ready.Phase(), func(s *Initial) *ready.Task { return &s.Ready }), func(s *Initial) { s.Endpoint.Start() }),
+func InitPhases() []workflow.Phase[Initial] {
+	return []workflow.Phase[Initial]{
+		workflow.Lift(claim.InitPhase(), func(s *Initial) *claim.Init { return &s.claim }),
+		workflow.Lift(preflight.InitPhase(), func(s *Initial) *preflight.Task { return &s.Preflight }),
+		workflow.Lift(identity.KeepPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
+		workflow.Lift(claim.JournalPhase(), func(s *Initial) *claim.Journal { return &s.Journal }),
+		workflow.Lift(pki.Phase(), func(s *Initial) *pki.Task { return &s.PKI }),
+		workflow.Lift(kubeconfig.Phase(), func(s *Initial) *kubeconfig.Task { return &s.Kubeconfig }),
+		workflow.Lift(member.Phase(), func(s *Initial) *member.Task { return &s.Member }),
+		workflow.Lift(datastore.Phase(), func(s *Initial) *datastore.Task { return &s.Datastore }),
+		workflow.Lift(hardening.FilesPhase(), (*Initial).HardeningTask),
+		workflow.Lift(controlPlanePhase(encryption.CreatePhase()), func(s *Initial) *app.NodeTasks { return &s.NodeTasks }),
+		workflow.Lift(kubelet.StartPhase(), func(s *Initial) *kubelet.Task { return &s.Kubelet }),
+		andThen(workflow.Lift(ready.Phase(), func(s *Initial) *ready.Task { return &s.Ready }), func(s *Initial) { s.Endpoint.Start() }),
 		unchangedPhase(),
 		uploadConfigPhase(),
 		app.BalancingPhase(func(s *Initial) *loadbalancer.OnNode { return &s.Balancing }, func(s *Initial) *kubeconfig.Task { return &s.Kubeconfig }),
-		phases.Lift(publish.CertsPhase(), func(s *Initial) *publish.Task { return &s.Publish }),
-		phases.Lift(node.MarkPhase(), func(s *Initial) *node.Task { return &s.Node }),
-		phases.Lift(identity.RegisterPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
-		phases.Lift(token.Phase(), func(s *Initial) *token.Task { return &s.token }),
-		phases.Lift(token.SharePhase(), func(s *Initial) *token.Share { return &s.share }),
-		phases.Lift(kubelet.FinalizePhase(), func(s *Initial) *kubelet.Task { return &s.Kubelet }),
-		phases.Lift(addons.Phase(), func(s *Initial) *addons.Task { return &s.Addons }),
-		phases.Lift(podnetwork.Phase(), func(s *Initial) *podnetwork.Task { return &s.PodNetwork }),
-		phases.Lift(autorenew.InstallPhase(), func(s *Initial) *autorenew.Setup { return &s.Renewal }),
-		phases.Lift(autosnapshot.InstallPhase(), func(s *Initial) *autosnapshot.Setup { return &s.Snapshots }),
-		phases.Lift(identity.ApproverPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
-		phases.Lift(hardening.KubeletPhase(), (*Initial).HardeningTask),
-		phases.Lift(joincommand.Phase(), (*Initial).joinTask),
+		workflow.Lift(publish.CertsPhase(), func(s *Initial) *publish.Task { return &s.Publish }),
+		workflow.Lift(marknode.MarkPhase(), func(s *Initial) *marknode.Task { return &s.Node }),
+		workflow.Lift(identity.RegisterPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
+		workflow.Lift(token.Phase(), func(s *Initial) *token.Task { return &s.token }),
+		workflow.Lift(token.SharePhase(), func(s *Initial) *token.Share { return &s.share }),
+		workflow.Lift(kubelet.FinalizePhase(), func(s *Initial) *kubelet.Task { return &s.Kubelet }),
+		workflow.Lift(addons.Phase(), func(s *Initial) *addons.Task { return &s.Addons }),
+		workflow.Lift(podnetwork.Phase(), func(s *Initial) *podnetwork.Task { return &s.PodNetwork }),
+		workflow.Lift(autorenew.InstallPhase(), func(s *Initial) *autorenew.Setup { return &s.Renewal }),
+		workflow.Lift(autosnapshot.InstallPhase(), func(s *Initial) *autosnapshot.Setup { return &s.Snapshots }),
+		workflow.Lift(identity.ApproverPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
+		workflow.Lift(hardening.KubeletPhase(), (*Initial).HardeningTask),
+		workflow.Lift(joincommand.Phase(), (*Initial).joinTask),
 	}
 }
 
 // unchangedPhase is that of the rollout. Data from elsewhere may have a record of changes.
-func unchangedPhase() phases.Phase[Initial] {
-	p := phases.Lift(rollout.UnchangedPhase(), func(s *Initial) *rollout.Task { return &s.rollout })
+func unchangedPhase() workflow.Phase[Initial] {
+	p := workflow.Lift(rollout.UnchangedPhase(), func(s *Initial) *rollout.Task { return &s.rollout })
 	p.Skip = func(s *Initial) string {
 		if s.rollout.API == nil {
 			return "the configuration comes with the data"
@@ -161,7 +161,7 @@ func (s *Initial) joinTask() *joincommand.Task {
 // Init makes this node the first control plane of a new cluster. Title
 // gets the title of the run, notify its events. The result is nil when only one
 // phase ran that has none.
-func Init(ctx context.Context, a *app.App, in InitInput, title func(string), notify func(phases.Event)) (*InitResult, error) {
+func Init(ctx context.Context, a *app.App, in InitInput, title func(string), notify func(workflow.Event)) (*InitResult, error) {
 	list := InitPhases()
 	var warned warningLog
 	notify = warned.record(notify)
@@ -246,7 +246,7 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 
 // Prepare makes the configuration whole and the tasks of it. It changes
 // nothing on the machine.
-func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phases.Event)) (*Initial, error) {
+func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(workflow.Event)) (*Initial, error) {
 	if err := m.LoadJournal(ctx); err != nil {
 		return nil, err
 	}
@@ -290,7 +290,7 @@ func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phas
 		return nil, err
 	}
 	var set *patch.Set
-	if phases.Needed(InitPhases(), in.Only, patches[Initial]) {
+	if workflow.Needed(InitPhases(), in.Only, patches[Initial]) {
 		if set, err = m.Patches(ctx, in.Config.PatchesDir, notify); err != nil {
 			return nil, err
 		}
@@ -325,7 +325,7 @@ func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phas
 
 // keepChanges takes the configuration that the cluster has, if that has changed since this node made
 // the cluster: the same init again must not take it back. It returns the ID of the change.
-func keepChanges(ctx context.Context, m *app.Machine, in InitInput, notify func(phases.Event)) (id string, err error) {
+func keepChanges(ctx context.Context, m *app.Machine, in InitInput, notify func(workflow.Event)) (id string, err error) {
 	whole := len(in.Only) == 0 && !in.Moves && in.Saved == nil
 	if !whole || m.Record == nil || m.Record.Use != nodefiles.UseInit || staticpods.ServerURL(ctx, m.Host) == "" {
 		return "", nil
@@ -349,9 +349,9 @@ func keepChanges(ctx context.Context, m *app.Machine, in InitInput, notify func(
 
 // judgeOnly judges what phases that run alone, without preflight, write for a
 // component.
-func judgeOnly(ctx context.Context, m *app.Machine, in InitInput, s *Initial, notify func(phases.Event)) error {
-	writes := func(p *phases.Phase[Initial]) bool { return p.Patches && p.Version }
-	if slices.Contains(in.Only, "preflight") || !phases.Needed(InitPhases(), in.Only, writes) {
+func judgeOnly(ctx context.Context, m *app.Machine, in InitInput, s *Initial, notify func(workflow.Event)) error {
+	writes := func(p *workflow.Phase[Initial]) bool { return p.Patches && p.Version }
+	if slices.Contains(in.Only, "preflight") || !workflow.Needed(InitPhases(), in.Only, writes) {
 		return nil
 	}
 	err := m.JudgeAlone(ctx, &s.NodeTasks, in.Config, &s.Member, notify)
@@ -363,13 +363,13 @@ func judgeOnly(ctx context.Context, m *app.Machine, in InitInput, s *Initial, no
 
 // needsVersion says whether a phase runs that needs the Kubernetes version.
 func (in InitInput) needsVersion() bool {
-	return phases.Needed(InitPhases(), in.Only, func(p *phases.Phase[Initial]) bool { return p.Version })
+	return workflow.Needed(InitPhases(), in.Only, func(p *workflow.Phase[Initial]) bool { return p.Version })
 }
 
 // initVersion is the version behind a label: what an earlier run took it for,
 // or what the release server says, which only those phases ask for that
 // need it.
-func initVersion(ctx context.Context, m *app.Machine, in InitInput, label string, notify func(phases.Event)) (string, error) {
+func initVersion(ctx context.Context, m *app.Machine, in InitInput, label string, notify func(workflow.Event)) (string, error) {
 	if recorded := claim.RecordedVersion(m.Record, label); recorded != "" {
 		return recorded, nil
 	}

@@ -19,15 +19,16 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
 )
 
 // refused runs init, which must be refused with the exit code and by all of
 // the words, and change nothing. It returns the words of the refusal.
-func refused(w *apptest.World, in bootstrap.InitInput, code phases.Code, words ...string) string {
+func refused(w *apptest.World, in bootstrap.InitInput, code faults.Code, words ...string) string {
 	w.T.Helper()
 	before := w.Snapshot()
 	_, _, err := w.Init(w.T.Context(), in, nil)
@@ -57,8 +58,8 @@ func refused(w *apptest.World, in bootstrap.InitInput, code phases.Code, words .
 func stopAfter(w *apptest.World, in bootstrap.InitInput, phase string) {
 	w.T.Helper()
 	ctx, cancel := context.WithCancelCause(w.T.Context())
-	_, _, err := w.Init(ctx, in, func(e phases.Event) {
-		if e.Phase == phase && e.Kind == phases.Finished {
+	_, _, err := w.Init(ctx, in, func(e workflow.Event) {
+		if e.Phase == phase && e.Kind == workflow.Finished {
 			cancel(app.ErrInterrupted)
 		}
 	})
@@ -107,11 +108,11 @@ func TestOtherConfiguration(t *testing.T) {
 						w.Must(in)
 						return
 					}
-					refused(w, in, phases.CodeUnsafe, c.words...)
+					refused(w, in, faults.CodeUnsafe, c.words...)
 					dry := apptest.Input()
 					c.change(&dry)
 					dry.Config.DryRun = true
-					refused(w, dry, phases.CodeUnsafe, c.words...)
+					refused(w, dry, faults.CodeUnsafe, c.words...)
 				})
 			})
 		}
@@ -175,18 +176,18 @@ func TestTwoAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewWorld(t)
 		tried := false
-		_, _, err := w.Init(t.Context(), apptest.Input(), func(e phases.Event) {
-			if e.Phase != "certs/ca" || e.Kind != phases.Finished {
+		_, _, err := w.Init(t.Context(), apptest.Input(), func(e workflow.Event) {
+			if e.Phase != "certs/ca" || e.Kind != workflow.Finished {
 				return
 			}
 			tried = true
-			second := refused(w, apptest.Input(), phases.CodeUnsafe, "hactl init", "process ")
+			second := refused(w, apptest.Input(), faults.CodeUnsafe, "hactl init", "process ")
 			if strings.Contains(second, apptest.KnownToken) || strings.Contains(second, apptest.KnownKey) {
 				t.Errorf("the refusal tells a secret: %s", second)
 			}
 			alone := apptest.Input()
 			alone.Only = []string{"certs/sa"}
-			refused(w, alone, phases.CodeUnsafe, "hactl init")
+			refused(w, alone, faults.CodeUnsafe, "hactl init")
 			dry := apptest.Input()
 			dry.Config.DryRun = true
 			if _, _, err := w.Init(t.Context(), dry, nil); err != nil {
@@ -199,7 +200,7 @@ func TestTwoAtOnce(t *testing.T) {
 		w.Must(apptest.Input()) // the first has let go
 		alone := apptest.Input()
 		alone.Only = []string{"certs/ca"}
-		if _, _, err := w.Init(t.Context(), alone, func(phases.Event) {
+		if _, _, err := w.Init(t.Context(), alone, func(workflow.Event) {
 			if got := *w.Holder.Load(); !strings.HasSuffix(got, ": hactl init phase certs/ca") {
 				t.Errorf("the holder is %q", got)
 			}
@@ -257,14 +258,14 @@ func TestRecordedPatches(t *testing.T) {
 		}
 		said := ""
 		for _, e := range l.Events {
-			if e.Kind == phases.Warning {
+			if e.Kind == workflow.Warning {
 				said += e.Reason
 			}
 		}
-		if !strings.Contains(said, "patches of an earlier run are used") || !strings.Contains(said, "etcd.yaml") || l.Ends()["etcd/local"] != phases.Unchanged {
+		if !strings.Contains(said, "patches of an earlier run are used") || !strings.Contains(said, "etcd.yaml") || l.Ends()["etcd/local"] != workflow.Unchanged {
 			t.Errorf("without --patches: said %q, etcd/local is %s", said, l.Ends()["etcd/local"])
 		}
-		refused(w, with("/q"), phases.CodeUnsafe, "patches/etcd.yaml")
+		refused(w, with("/q"), faults.CodeUnsafe, "patches/etcd.yaml")
 
 		w.Must(with("/q", "etcd/local"))
 		patched(w, etcd, "mark: two")
@@ -335,7 +336,7 @@ func TestLabel(t *testing.T) {
 			t.Helper()
 			in := apptest.Input()
 			in.Config.Cluster.Version, in.Only = label, only
-			if _, err := bootstrap.Init(t.Context(), &app.App{Ports: p}, in, func(string) {}, func(phases.Event) {}); err != nil {
+			if _, err := bootstrap.Init(t.Context(), &app.App{Ports: p}, in, func(string) {}, func(workflow.Event) {}); err != nil {
 				t.Fatal(app.Explain(err))
 			}
 		}
@@ -363,7 +364,7 @@ func TestAddonManifest(t *testing.T) {
 		for addon, word := range map[string]string{"coredns": "kind: Deployment", "kube-proxy": "kind: DaemonSet"} {
 			in := apptest.Input()
 			in.Only = []string{"addon/" + addon}
-			m, err := bootstrap.AddonManifest(t.Context(), &app.App{Ports: w.Ports()}, in, func(phases.Event) {})
+			m, err := bootstrap.AddonManifest(t.Context(), &app.App{Ports: w.Ports()}, in, func(workflow.Event) {})
 			if err != nil {
 				t.Fatal(app.Explain(err))
 			}
@@ -381,8 +382,8 @@ func TestAddonManifest(t *testing.T) {
 func TestClaimIsRequired(t *testing.T) {
 	for _, skip := range []string{"claim", "Claim", "claim/"} {
 		_, err := app.Options(bootstrap.InitPhases(), nil, []string{skip}, nil, nil)
-		var f *phases.Fault
-		if !errors.As(err, &f) || f.Exit != phases.CodeUsage {
+		var f *faults.Fault
+		if !errors.As(err, &f) || f.Exit != faults.CodeUsage {
 			t.Errorf("--skip-phases=%s: got %v", skip, err)
 		}
 	}

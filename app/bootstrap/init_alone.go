@@ -9,15 +9,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/vrrp"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/lb/vrrp"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 )
 
 // clusterFlags copy the setting of each flag that describes the cluster.
@@ -69,7 +69,7 @@ func copyBalancer(to, from *config.Cluster) {
 // of the cluster, from the cluster itself.
 // Otherwise a phase that gets half of the settings would undo the other half.
 // Where none of these exists yet, the defaults apply.
-func completeAlone(ctx context.Context, m *app.Machine, in InitInput, notify func(phases.Event)) {
+func completeAlone(ctx context.Context, m *app.Machine, in InitInput, notify func(workflow.Event)) {
 	if len(in.Only) == 0 || in.SetFlags == nil {
 		return
 	}

@@ -17,10 +17,10 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // A phase alone that is told nothing works on the cluster as it is: it
@@ -49,7 +49,7 @@ func TestPhaseAloneAsksTheCluster(t *testing.T) {
 			if err != nil {
 				t.Errorf("%s: %v", path, app.Explain(err))
 			}
-			if end := l.Ends()[path]; end != phases.Unchanged && !slices.Contains(always, path) && path != "upload-certs" {
+			if end := l.Ends()[path]; end != workflow.Unchanged && !slices.Contains(always, path) && path != "upload-certs" {
 				t.Errorf("%s: %s, want unchanged", path, end)
 			}
 		}
@@ -135,7 +135,7 @@ func TestPhaseAloneReadsTheNode(t *testing.T) {
 				run := func(in bootstrap.InitInput) {
 					t.Helper()
 					log = apptest.Log{}
-					note := func(e phases.Event) { log.Events = append(log.Events, e) }
+					note := func(e workflow.Event) { log.Events = append(log.Events, e) }
 					if _, err := bootstrap.Init(t.Context(), &app.App{Ports: ports}, in, func(string) {}, note); err != nil {
 						t.Fatal(app.Explain(err))
 					}

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/token"
-	"github.com/hactl/hactl/phases/unfinished"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/bootstrap/unfinished"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // addCreationChecks adds the checks of what a user can still choose, because the cluster does not exist yet.
@@ -22,12 +22,12 @@ func (s *Initial) addCreationChecks(m *app.Machine, in InitInput) {
 		return resumed || m.Record != nil
 	}
 	secrecy := token.Secrecy(in.Config.Tokens)
-	s.Preflight.Early = []phases.Check{
+	s.Preflight.Early = []faults.Check{
 		rangesCheck(m, in.Config, isRepeated),
 		{Name: secrecy.Name, Run: func(ctx context.Context) error {
 			err := secrecy.Run(ctx)
 			if err != nil && hasFinishedInit(ctx, m) {
-				return phases.Warningf("%s; remove it with hactl token delete", err)
+				return faults.Warningf("%s; remove it with hactl token delete", err)
 			}
 			return err
 		}},

@@ -11,9 +11,9 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/ranges"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/config/ranges"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // creation is a way to run init with something that a check of new clusters finds.
@@ -41,8 +41,8 @@ func (c creation) run(t *testing.T, w *apptest.World, check string, input func()
 	initAs := func(program string, in bootstrap.InitInput) error {
 		a := &app.App{Ports: w.Ports()}
 		a.Program = program
-		_, err := bootstrap.Init(t.Context(), a, in, func(string) {}, func(e phases.Event) {
-			if e.Kind == phases.Warning && strings.Contains(e.Reason, check+": ") {
+		_, err := bootstrap.Init(t.Context(), a, in, func(string) {}, func(e workflow.Event) {
+			if e.Kind == workflow.Warning && strings.Contains(e.Reason, check+": ") {
 				warnings = append(warnings, e.Reason)
 			}
 		})

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 )
 
 // A node that belongs to a cluster is not made anew.
@@ -89,7 +89,7 @@ func TestForeignNode(t *testing.T) {
 					w.Must(in)
 					return
 				}
-				t.Logf("%s:\n%s", c.reason, refused(w, in, phases.CodeUnsafe, c.words...))
+				t.Logf("%s:\n%s", c.reason, refused(w, in, faults.CodeUnsafe, c.words...))
 			})
 		})
 	}

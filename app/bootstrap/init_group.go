@@ -6,9 +6,10 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/vrrp"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/lb/vrrp"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
 )
 
 // checkGroup refuses to found a VRRP group whose ID another one has. It does not delay a restore, nor
@@ -24,14 +25,14 @@ func checkGroup(ctx context.Context, m *app.Machine, in InitInput) error {
 	}
 	n := vrrp.Newcomer{Group: group, Device: lb.Interface, Own: in.Config.Local.Address, Setting: "loadBalancer.routerID (--virtual-router-id)"}
 	if c := n.Check(ctx); c != nil {
-		return phases.CodePreflight.Fault(c.What, errors.New(c.Why), c.Fix)
+		return faults.CodePreflight.Fault(c.What, errors.New(c.Why), c.Fix)
 	}
 	return nil
 }
 
 // checkVirtualNetwork judges a virtual address outside this machine's networks before a whole run. Preflight
 // refuses it too, but only after a preparation has installed everything.
-func checkVirtualNetwork(m *app.Machine, in InitInput, o phases.Options) error {
+func checkVirtualNetwork(m *app.Machine, in InitInput, o workflow.Options) error {
 	lb := in.Config.Cluster.LoadBalancer
 	if lb == nil || len(o.Only) > 0 || slices.Contains(o.Skip, loadbalancer.NodePhase().Name) {
 		return nil
@@ -42,7 +43,7 @@ func checkVirtualNetwork(m *app.Machine, in InitInput, o phases.Options) error {
 	case lb.Interface != "":
 		o.Notify(m.Warning(c.OnlyIfRouted()))
 	case in.Prepare != nil:
-		return phases.CodePreflight.Fault(c.What, errors.New(c.Why), c.Fix, vrrp.Routed)
+		return faults.CodePreflight.Fault(c.What, errors.New(c.Why), c.Fix, vrrp.Routed)
 	}
 	return nil
 }

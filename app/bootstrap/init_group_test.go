@@ -9,7 +9,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 func TestInitJudgesAVirtualAddressOutsideTheNetworkFirst(t *testing.T) {
@@ -24,11 +25,11 @@ func TestInitJudgesAVirtualAddressOutsideTheNetworkFirst(t *testing.T) {
 			in.Config.Cluster.LoadBalancer.Bits = 24
 			in.Config.Cluster.LoadBalancer.Interface = device
 			in.Prepare = prepare
-			_, err := bootstrap.Init(t.Context(), &app.App{Ports: b.With(b.Ports())}, in, func(string) {}, func(e phases.Event) { warnings += e.Reason })
+			_, err := bootstrap.Init(t.Context(), &app.App{Ports: b.With(b.Ports())}, in, func(string) {}, func(e workflow.Event) { warnings += e.Reason })
 			return err
 		}
 		x := app.Explain(run("", &bootstrap.Sources{}))
-		if x.Code != phases.CodePreflight || !strings.Contains(x.String(), "it has only 10.0.0.0/24") || b.Changes.Load() > 0 {
+		if x.Code != faults.CodePreflight || !strings.Contains(x.String(), "it has only 10.0.0.0/24") || b.Changes.Load() > 0 {
 			t.Errorf("after %d changes: %s", b.Changes.Load(), x)
 		}
 		if err := run("eth0", nil); err != nil || !strings.Contains(warnings, "only if your network routes it there") {

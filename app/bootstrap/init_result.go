@@ -13,11 +13,11 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/joincommand"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/bootstrap/joincommand"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // InitResult is the result of init. In JSON it is an object with these

@@ -12,25 +12,26 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/disk"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/claim"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/joincommand"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/endpoint"
-	"github.com/hactl/hactl/phases/external"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/joincommand"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/phases/etcd/external"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/lb/lbcheck"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/node/identity"
+	"github.com/hactl/hactl/phases/node/kubelet"
 	"github.com/hactl/hactl/templates/patch"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -76,7 +77,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	s.addCreationChecks(m, in)
 	external := &external.Task{AllowData: in.AllowEtcdData, Begun: s.claim.Begun, Decrypts: decrypts(m, cl)}
 	s.Preflight.Extra = append(s.Preflight.Extra, m.ExternalChecks(cl, external, func(context.Context) (host.Files, error) { return m.Host, nil })...)
-	s.Preflight.Extra = append(s.Preflight.Extra, phases.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error {
+	s.Preflight.Extra = append(s.Preflight.Extra, faults.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error {
 		return errors.Join(s.Balancing.Problems(ctx), checkGroup(ctx, m, in))
 	}})
 	s.Preflight.Extra = append(s.Preflight.Extra, m.StartupChecks(&s.NodeTasks, c, &s.Member, false)...)
@@ -131,7 +132,7 @@ func identify(ctx context.Context, m *app.Machine, n *config.Node, inName bool) 
 // written.
 func preflightTask(m *app.Machine, c *config.Init, s *Initial) preflight.Task {
 	t := m.PreflightOf(c, true)
-	t.Extra = []phases.Check{
+	t.Extra = []faults.Check{
 		{Name: "Certificates", Run: func(ctx context.Context) error {
 			return errors.Join(pki.Problems(ctx, &s.PKI)...)
 		}},
@@ -184,16 +185,16 @@ func (s *Initial) patch(set *patch.Set) {
 }
 
 // endpointOf is what the control-plane endpoint is judged from.
-func endpointOf(m *app.Machine, c *config.Init) *endpoint.Node {
-	return &endpoint.Node{Files: m.Host, Config: c, Addresses: m.Addresses, Dial: m.DialTCP, Resolve: m.Resolve, Now: m.Now}
+func endpointOf(m *app.Machine, c *config.Init) *lbcheck.Node {
+	return &lbcheck.Node{Files: m.Host, Config: c, Addresses: m.Addresses, Dial: m.DialTCP, Resolve: m.Resolve, Now: m.Now}
 }
 
 // endpointCheck is for a run that makes a control plane; the caller stops it.
 // A dry run makes nothing that could be seen, and phase load-balancer checks
 // a virtual address by itself.
-func endpointCheck(ctx context.Context, m *app.Machine, c *config.Init) endpoint.Check {
+func endpointCheck(ctx context.Context, m *app.Machine, c *config.Init) lbcheck.Check {
 	if m.Files != nil || c.Cluster.LoadBalancer != nil {
-		return endpoint.Check{}
+		return lbcheck.Check{}
 	}
 	return endpointOf(m, c).NewCheck(ctx)
 }
@@ -239,15 +240,15 @@ func imagined(c *config.Init) (*kube.Overlay, error) {
 
 // measureDisk measures the disk of this node's etcd beside a run, for a second at most. The
 // returned function waits for the result, and warns of a slow disk.
-func measureDisk(ctx context.Context, m *app.Machine, c *config.Init, only []string) (report func(notify func(phases.Event))) {
+func measureDisk(ctx context.Context, m *app.Machine, c *config.Init, only []string) (report func(notify func(workflow.Event))) {
 	if c.Cluster.Etcd.Local == nil || m.Files != nil || len(only) > 0 {
-		return func(func(phases.Event)) {}
+		return func(func(workflow.Event)) {}
 	}
 	found := make(chan error, 1)
 	go func() { found <- disk.Check(ctx, m.Host, c.Cluster.Etcd.Local.DataDir, m.Sync) }()
-	return func(notify func(phases.Event)) {
+	return func(notify func(workflow.Event)) {
 		if err := <-found; err != nil {
-			notify(phases.Event{Phase: "etcd", Kind: phases.Warning, At: m.Now(), Reason: err.Error()})
+			notify(workflow.Event{Phase: "etcd", Kind: workflow.Warning, At: m.Now(), Reason: err.Error()})
 		}
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // sorted compares lists as sets.
@@ -25,7 +26,7 @@ var sorted = cmpopts.SortSlices(func(a, b string) bool { return a < b })
 // where others balance.
 func leaves() []string {
 	var list []string
-	phases.Walk(bootstrap.InitPhases(), func(path string, p *phases.Phase[bootstrap.Initial]) {
+	workflow.Walk(bootstrap.InitPhases(), func(path string, p *workflow.Phase[bootstrap.Initial]) {
 		if len(p.Phases) == 0 && !p.Hidden && !optional(path) {
 			list = append(list, path)
 		}
@@ -52,11 +53,11 @@ func TestInit(t *testing.T) {
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
-		want := map[string]phases.Kind{}
+		want := map[string]workflow.Kind{}
 		for _, path := range leaves() {
-			want[path] = phases.Finished
+			want[path] = workflow.Finished
 		}
-		want[nodeDNS] = phases.Unchanged
+		want[nodeDNS] = workflow.Unchanged
 		if diff := cmp.Diff(want, l.Ends()); diff != "" {
 			t.Errorf("a first run makes everything: -want +got\n%s", diff)
 		}
@@ -73,8 +74,8 @@ func TestInit(t *testing.T) {
 			t.Fatal(app.Explain(err))
 		}
 		for path := range want {
-			if want[path] = phases.Unchanged; slices.Contains(always, path) {
-				want[path] = phases.Finished
+			if want[path] = workflow.Unchanged; slices.Contains(always, path) {
+				want[path] = workflow.Finished
 			}
 		}
 		if diff := cmp.Diff(want, l.Ends()); diff != "" {
@@ -111,22 +112,22 @@ func TestInterruptedAfterEachPhase(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := apptest.NewWorld(t)
 				ctx, cancel := context.WithCancelCause(t.Context())
-				_, l, err := w.Init(ctx, apptest.Input(), func(e phases.Event) {
-					if e.Phase == path && e.Kind == phases.Finished {
+				_, l, err := w.Init(ctx, apptest.Input(), func(e workflow.Event) {
+					if e.Phase == path && e.Kind == workflow.Finished {
 						cancel(app.ErrInterrupted)
 					}
 				})
-				if x := app.Explain(err); x.Code != phases.CodeInterrupted {
+				if x := app.Explain(err); x.Code != faults.CodeInterrupted {
 					t.Errorf("interrupted: %v", x)
 				}
-				if ends := l.Ends(); ends[list[i+1]] == phases.Finished {
+				if ends := l.Ends(); ends[list[i+1]] == workflow.Finished {
 					t.Errorf("%s ran after the interrupt", list[i+1])
 				}
 				if _, l, err = w.Init(t.Context(), apptest.Input(), nil); err != nil {
 					t.Fatalf("the second run: %v", app.Explain(err))
 				}
 				for _, done := range list[:i+1] {
-					if l.Ends()[done] != phases.Unchanged && !slices.Contains(always, done) {
+					if l.Ends()[done] != workflow.Unchanged && !slices.Contains(always, done) {
 						t.Errorf("%s is %s in the second run, want unchanged", done, l.Ends()[done])
 					}
 				}
@@ -157,7 +158,7 @@ func TestFailureAtEachChange(t *testing.T) {
 			w := apptest.NewWorld(t)
 			w.Fuse.Store(n)
 			_, log, err := w.Init(t.Context(), apptest.Input(), nil)
-			var inPhase *phases.PhaseError
+			var inPhase *faults.PhaseError
 			lacksDefault := err == nil && log.Warns("goes on without hactl-")
 			if !lacksDefault && (!errors.Is(err, apptest.ErrFuse) || !errors.As(err, &inPhase)) {
 				t.Errorf("change %d fails: %v, want the failure and its phase", n, err)

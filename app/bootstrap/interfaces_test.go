@@ -9,7 +9,7 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // The default route leads to 10.0.2.15, and the other nodes are in 192.168.56.0/24.
@@ -37,7 +37,7 @@ func TestTwoInterfaces(t *testing.T) {
 			}
 			in.Config.Cluster.ControlPlaneEndpoint = config.HostPort{Host: c.endpoint}
 			in.Config.Local.Address, _ = netip.ParseAddr(c.given)
-			s, err := bootstrap.Prepare(t.Context(), app.NewMachine(ports, true), in, func(phases.Event) {})
+			s, err := bootstrap.Prepare(t.Context(), app.NewMachine(ports, true), in, func(workflow.Event) {})
 			if err != nil {
 				t.Fatal(err)
 			}

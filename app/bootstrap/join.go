@@ -6,31 +6,32 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/claim"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/certs/autorenew"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/controlplane/encryption"
+	"github.com/hactl/hactl/phases/controlplane/hardening"
+	"github.com/hactl/hactl/phases/controlplane/ready"
 	"github.com/hactl/hactl/phases/datastore"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/encryption"
-	"github.com/hactl/hactl/phases/hardening"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/node"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/ready"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/machine/prepare"
+	"github.com/hactl/hactl/phases/node/identity"
+	"github.com/hactl/hactl/phases/node/kubelet"
+	"github.com/hactl/hactl/phases/node/marknode"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // JoinInput is what Join needs from its caller.
@@ -75,57 +76,57 @@ type Joining struct {
 }
 
 // JoinPhases is join, from top to bottom. A worker has only some of them.
-func JoinPhases() []phases.Phase[Joining] {
-	return []phases.Phase[Joining]{
-		phases.Lift(claim.JoinPhase(), func(s *Joining) *claim.Join { return &s.claim }),
-		phases.Lift(preflight.JoinPhase(), func(s *Joining) *preflight.Task { return &s.Preflight }),
-		phases.Lift(identity.KeepPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
-		phases.Lift(claim.JournalPhase(), func(s *Joining) *claim.Journal { return &s.Journal }),
+func JoinPhases() []workflow.Phase[Joining] {
+	return []workflow.Phase[Joining]{
+		workflow.Lift(claim.JoinPhase(), func(s *Joining) *claim.Join { return &s.claim }),
+		workflow.Lift(preflight.JoinPhase(), func(s *Joining) *preflight.Task { return &s.Preflight }),
+		workflow.Lift(identity.KeepPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
+		workflow.Lift(claim.JournalPhase(), func(s *Joining) *claim.Journal { return &s.Journal }),
 		{
 			Name:  "control-plane-prepare",
 			Title: "prepare the files of a control plane",
-			Phases: []phases.Phase[Joining]{
-				phases.Lift(publish.DownloadPhase(), func(s *Joining) *publish.Task { return &s.download }),
-				app.HideSubphases(phases.Lift(pki.JoinPhase(), func(s *Joining) *pki.Task { return &s.PKI })),
-				app.HideSubphases(phases.Lift(kubeconfig.JoinPhase(), func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig })),
-				app.Hide(phases.Lift(hardening.FilesPhase(), (*Joining).HardeningTask)),
-				app.HideSubphases(phases.Lift(controlPlanePhase(encryption.FetchPhase()), func(s *Joining) *app.NodeTasks { return &s.NodeTasks })),
+			Phases: []workflow.Phase[Joining]{
+				workflow.Lift(publish.DownloadPhase(), func(s *Joining) *publish.Task { return &s.download }),
+				app.HideSubphases(workflow.Lift(pki.JoinPhase(), func(s *Joining) *pki.Task { return &s.PKI })),
+				app.HideSubphases(workflow.Lift(kubeconfig.JoinPhase(), func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig })),
+				app.Hide(workflow.Lift(hardening.FilesPhase(), (*Joining).HardeningTask)),
+				app.HideSubphases(workflow.Lift(controlPlanePhase(encryption.FetchPhase()), func(s *Joining) *app.NodeTasks { return &s.NodeTasks })),
 			},
 		},
-		phases.Lift(datastore.Phase(), func(s *Joining) *datastore.Task { return &s.Datastore }),
-		withRunningEtcd(phases.Lift(member.CheckPhase(), func(s *Joining) *member.JoinTask { return &s.member })),
-		choosingBootstrap(phases.Lift(identity.CertificatePhase(), (*Joining).request)),
-		choosingBootstrap(phases.Lift(kubelet.JoinStartPhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet })),
-		withRunningEtcd(phases.Lift(member.JoinPhase(), func(s *Joining) *member.JoinTask { return &s.member })),
-		phases.Lift(kubelet.BootstrapPhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet }),
+		workflow.Lift(datastore.Phase(), func(s *Joining) *datastore.Task { return &s.Datastore }),
+		withRunningEtcd(workflow.Lift(member.CheckPhase(), func(s *Joining) *member.JoinTask { return &s.member })),
+		choosingBootstrap(workflow.Lift(identity.CertificatePhase(), (*Joining).request)),
+		choosingBootstrap(workflow.Lift(kubelet.JoinStartPhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet })),
+		withRunningEtcd(workflow.Lift(member.JoinPhase(), func(s *Joining) *member.JoinTask { return &s.member })),
+		workflow.Lift(kubelet.BootstrapPhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet }),
 		{
 			Name:  "control-plane-join",
 			Title: "make the node a control plane",
 			Flags: []string{"patches"}, // as kubeadm has it
-			Phases: []phases.Phase[Joining]{
-				phases.Lift(token.KubeletClientPhase(), (*Joining).rightsTask),
-				phases.Lift(node.MarkPhase(), func(s *Joining) *node.Task { return &s.Node }),
-				app.Hide(phases.Lift(kubelet.FinalizePhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet })),
+			Phases: []workflow.Phase[Joining]{
+				workflow.Lift(token.KubeletClientPhase(), (*Joining).rightsTask),
+				workflow.Lift(marknode.MarkPhase(), func(s *Joining) *marknode.Task { return &s.Node }),
+				app.Hide(workflow.Lift(kubelet.FinalizePhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet })),
 			},
 		},
-		phases.Lift(node.SocketPhase(), (*Joining).socketTask),
-		phases.Lift(identity.RegisterPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
-		andThen(phases.Lift(ready.Phase(), func(s *Joining) *ready.Task { return &s.Ready }), func(s *Joining) { s.Endpoint.Start() }),
+		workflow.Lift(marknode.SocketPhase(), (*Joining).socketTask),
+		workflow.Lift(identity.RegisterPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
+		andThen(workflow.Lift(ready.Phase(), func(s *Joining) *ready.Task { return &s.Ready }), func(s *Joining) { s.Endpoint.Start() }),
 		app.BalancingPhase(func(s *Joining) *loadbalancer.OnNode { return &s.Balancing }, func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig }),
-		phases.Lift(autorenew.InstallPhase(), func(s *Joining) *autorenew.Setup { return &s.Renewal }),
-		phases.Lift(autosnapshot.FollowPhase(), func(s *Joining) *autosnapshot.Setup { return &s.Snapshots }),
-		phases.Lift(identity.ApproverPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
-		phases.Lift(hardening.KubeletPhase(), (*Joining).HardeningTask),
-		phases.Lift(addons.SpreadPhase(), func(s *Joining) *addons.Spread { return &s.spread }),
-		app.HideSubphases(phases.Lift(localbalancer.JoinPhase(), func(s *Joining) *localbalancer.Task { return &s.local })),
+		workflow.Lift(autorenew.InstallPhase(), func(s *Joining) *autorenew.Setup { return &s.Renewal }),
+		workflow.Lift(autosnapshot.FollowPhase(), func(s *Joining) *autosnapshot.Setup { return &s.Snapshots }),
+		workflow.Lift(identity.ApproverPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
+		workflow.Lift(hardening.KubeletPhase(), (*Joining).HardeningTask),
+		workflow.Lift(addons.SpreadPhase(), func(s *Joining) *addons.Spread { return &s.spread }),
+		app.HideSubphases(workflow.Lift(localbalancer.JoinPhase(), func(s *Joining) *localbalancer.Task { return &s.local })),
 	}
 }
 
 // needsControlPlane refuses to run a phase alone that a worker does not have.
-func needsControlPlane(list []phases.Phase[Joining], in JoinInput) error {
+func needsControlPlane(list []workflow.Phase[Joining], in JoinInput) error {
 	for _, path := range in.Only {
-		if in.Config.ControlPlane == nil && !phases.Needed(list, []string{path}, func(p *phases.Phase[Joining]) bool { return p.Worker }) {
-			return phases.CodeUsage.Fault("phase "+path+" is for control planes", nil,
+		if in.Config.ControlPlane == nil && !workflow.Needed(list, []string{path}, func(p *workflow.Phase[Joining]) bool { return p.Worker }) {
+			return faults.CodeUsage.Fault("phase "+path+" is for control planes", nil,
 				"add --control-plane, or controlPlane to the JoinConfiguration")
 		}
 	}
@@ -134,14 +135,14 @@ func needsControlPlane(list []phases.Phase[Joining], in JoinInput) error {
 
 // choosingBootstrap calls chooseKubeletBootstrap once it is known whether this
 // node can sign the kubelet's certificate.
-func choosingBootstrap(p phases.Phase[Joining]) phases.Phase[Joining] {
+func choosingBootstrap(p workflow.Phase[Joining]) workflow.Phase[Joining] {
 	observe := p.Observe
-	p.Observe = func(ctx context.Context, s *Joining) (phases.State, error) {
+	p.Observe = func(ctx context.Context, s *Joining) (workflow.State, error) {
 		if err := s.chooseKubeletBootstrap(ctx); err != nil {
-			return phases.Missing, err
+			return workflow.Missing, err
 		}
 		if s.Kubelet.Join.Bootstrap != nil && s.noToken != nil {
-			return phases.Missing, s.noToken
+			return workflow.Missing, s.noToken
 		}
 		return observe(ctx, s)
 	}
@@ -165,7 +166,7 @@ func (s *Joining) chooseKubeletBootstrap(ctx context.Context) error {
 
 // Join makes this node a worker or a further control plane of a cluster.
 // Title gets the title of the run, notify its events.
-func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), notify func(phases.Event)) (*Joined, error) {
+func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), notify func(workflow.Event)) (*Joined, error) {
 	list := JoinPhases()
 	var warned warningLog
 	notify = warned.record(notify)
@@ -217,7 +218,7 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	}
 	defer s.PKI.Keys.Close()
 	defer s.Endpoint.Stop()
-	reportDisk := func(func(phases.Event)) {}
+	reportDisk := func(func(workflow.Event)) {}
 	role := prepare.Worker
 	if !j.worker() {
 		role = prepare.ControlPlane
@@ -240,7 +241,7 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	if j.Files == nil && len(o.Only) == 0 {
 		api := j.DialAPI(j.Host, "", []string{nodefiles.Conf("kubelet.conf")})
 		if err := rollout.Joined(ctx, api, wait.Prompt, j.config.Node.Name); err != nil {
-			notify(phases.Event{Kind: phases.Warning, Reason: "status may say that this node has an earlier configuration: " + err.Error()})
+			notify(workflow.Event{Kind: workflow.Warning, Reason: "status may say that this node has an earlier configuration: " + err.Error()})
 		}
 	}
 	r, err := j.result(ctx, s)
@@ -259,12 +260,12 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 // list leaves out the phases that this run has no use for: those of control planes on a
 // worker, the local balancer where none is wanted and, in a dry run, those that need the node
 // in the cluster.
-func (j *joiner) list(all []phases.Phase[Joining]) []phases.Phase[Joining] {
+func (j *joiner) list(all []workflow.Phase[Joining]) []workflow.Phase[Joining] {
 	dry := j.in.Config.DryRun
 	local := j.worker() && j.config.Cluster.APIBalancer == config.LocalBalancer || len(j.in.Only) > 0
-	return slices.DeleteFunc(all, func(p phases.Phase[Joining]) bool {
+	return slices.DeleteFunc(all, func(p workflow.Phase[Joining]) bool {
 		return j.worker() && !p.Worker ||
-			!j.worker() && p.Name == node.SocketPhase().Name ||
+			!j.worker() && p.Name == marknode.SocketPhase().Name ||
 			dry && p.Name == addons.SpreadPhase().Name ||
 			(dry || !local) && p.Name == localbalancer.JoinPhase().Name
 	})

@@ -14,8 +14,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // The machine may fail at each single change, for once or for good until the
@@ -53,7 +53,7 @@ func (c way) failAt(t *testing.T, change int64, dies bool, want []string) {
 	w.Dead.Store(dies)
 	_, _, err := w.Join(t.Context(), c.in(), nil)
 	// To give back the turn at etcd is a courtesy, whose failure fails nothing.
-	var inPhase *phases.PhaseError
+	var inPhase *faults.PhaseError
 	if err != nil && (!errors.Is(err, apptest.ErrFuse) || !errors.As(err, &inPhase)) {
 		t.Errorf("%s: %v, want the failure and its phase", where, err)
 	}
@@ -67,7 +67,7 @@ func (c way) failAt(t *testing.T, change int64, dies bool, want []string) {
 		t.Errorf("%s: -want +got\n%s", where, diff)
 	}
 	changes := w.Changes.Load()
-	if diff := cmp.Diff(c.ends(phases.Unchanged), w.MustJoin(c.in()).Ends()); diff != "" {
+	if diff := cmp.Diff(c.ends(workflow.Unchanged), w.MustJoin(c.in()).Ends()); diff != "" {
 		t.Errorf("%s: a third run: -want +got\n%s", where, diff)
 	}
 	if n := w.Changes.Load() - changes; n > 0 {
@@ -90,12 +90,12 @@ func TestJoinInterruptedAfterEachPhase(t *testing.T) {
 					w := apptest.NewJoinWorld(t)
 					c.before(w)
 					ctx, cancel := context.WithCancelCause(t.Context())
-					_, _, err := w.Join(ctx, c.in(), func(e phases.Event) {
-						if e.Phase == path && e.Kind != phases.Started {
+					_, _, err := w.Join(ctx, c.in(), func(e workflow.Event) {
+						if e.Phase == path && e.Kind != workflow.Started {
 							cancel(app.ErrInterrupted)
 						}
 					})
-					if err == nil || app.Explain(err).Code != phases.CodeInterrupted {
+					if err == nil || app.Explain(err).Code != faults.CodeInterrupted {
 						t.Errorf("interrupted: %v", err)
 					}
 					w.MustJoin(c.in())
@@ -110,9 +110,9 @@ func TestJoinInterruptedAfterEachPhase(t *testing.T) {
 
 // lost is what discovery says of a token that has ended.
 func lost() error {
-	return &phases.Fault{
+	return &faults.Fault{
 		What:  "the cluster does not know the token",
-		Fixes: nodeinfo.Words("make a new one: hactl token create"), Exit: phases.CodeUsage,
+		Fixes: faults.Words("make a new one: hactl token create"), Exit: faults.CodeUsage,
 	}
 }
 
@@ -180,8 +180,8 @@ func TestJoinImpostor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewJoinWorld(t)
 		w.MustJoin(apptest.Worker())
-		w.Lost = &phases.Fault{What: "the CA is not the one of the hash", Exit: phases.CodeUnsafe}
-		if _, _, err := w.Join(t.Context(), apptest.Worker(), nil); err == nil || app.Explain(err).Code != phases.CodeUnsafe {
+		w.Lost = &faults.Fault{What: "the CA is not the one of the hash", Exit: faults.CodeUnsafe}
+		if _, _, err := w.Join(t.Context(), apptest.Worker(), nil); err == nil || app.Explain(err).Code != faults.CodeUnsafe {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -191,8 +191,8 @@ func TestJoinImpostor(t *testing.T) {
 func stopJoin(w *apptest.JoinWorld, in bootstrap.JoinInput, phase string) {
 	w.T.Helper()
 	ctx, cancel := context.WithCancelCause(w.T.Context())
-	_, _, err := w.Join(ctx, in, func(e phases.Event) {
-		if e.Phase == phase && e.Kind == phases.Finished {
+	_, _, err := w.Join(ctx, in, func(e workflow.Event) {
+		if e.Phase == phase && e.Kind == workflow.Finished {
 			cancel(app.ErrInterrupted)
 		}
 	})

@@ -9,18 +9,19 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/claim"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/external"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/etcd/external"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // preflightTask makes the task of the checks.
@@ -32,7 +33,7 @@ func (j *joiner) preflightTask(s *Joining) preflight.Task {
 		path.Join(config.KubernetesDir, "kubelet.conf"), path.Join(config.KubernetesDir, "bootstrap-kubelet.conf"), j.in.Config.CACertPath,
 	}
 	t.AlreadyInitialised = func(context.Context) (bool, error) { return s.claim.Resumed, nil }
-	t.Extra = []phases.Check{
+	t.Extra = []faults.Check{
 		{Name: "NodeName", Run: func(ctx context.Context) error {
 			return preflight.NodeName(ctx, j.Host, kube.Patient(j.boot, c.Timeouts.KubernetesAPI), preflight.Name{
 				// A control plane needs the certificate key, which is worth more than a name.
@@ -69,7 +70,7 @@ func (j *joiner) controlPlaneChecks(t *preflight.Task, s *Joining) {
 	t.Extra = append(t.Extra, j.UsersCheck(&c.Cluster),
 		j.ProbesCheck(&s.NodeTasks, c, func(context.Context) (*config.Cluster, error) { return &c.Cluster, nil }),
 		preflight.FileModes(j.Host, slices.Concat(pki.KeyFiles(&s.PKI), kubeconfig.JoinFiles(&s.Kubeconfig))),
-		phases.Check{Name: "Certificates", Run: func(ctx context.Context) error {
+		faults.Check{Name: "Certificates", Run: func(ctx context.Context) error {
 			r, err := once(ctx)
 			if err != nil {
 				return err
@@ -78,7 +79,7 @@ func (j *joiner) controlPlaneChecks(t *preflight.Task, s *Joining) {
 			with.Host = r.files
 			return errors.Join(pki.Problems(ctx, &with)...)
 		}},
-		phases.Check{Name: "Kubeconfigs", Run: func(ctx context.Context) error {
+		faults.Check{Name: "Kubeconfigs", Run: func(ctx context.Context) error {
 			r, err := once(ctx)
 			if err != nil {
 				return nil // another check reports why
@@ -87,7 +88,7 @@ func (j *joiner) controlPlaneChecks(t *preflight.Task, s *Joining) {
 			with.Host = r.files
 			return errors.Join(kubeconfig.JoinProblems(ctx, &with)...)
 		}},
-		phases.Check{Name: "MustMatch", Run: func(ctx context.Context) error {
+		faults.Check{Name: "MustMatch", Run: func(ctx context.Context) error {
 			if err := claim.MustMatch(j.in.Given, &c.Cluster); err != nil {
 				return err
 			}
@@ -98,24 +99,24 @@ func (j *joiner) controlPlaneChecks(t *preflight.Task, s *Joining) {
 			}
 			return errors.Join(claim.MatchRunning(ctx, r.admin, c.Node.Name, pods), r.fetchKey(ctx, s.Encryption))
 		}},
-		phases.Check{Name: "VersionSkew", Run: func(ctx context.Context) error {
+		faults.Check{Name: "VersionSkew", Run: func(ctx context.Context) error {
 			r, err := once(ctx)
 			if err != nil {
 				return nil // another check reports why
 			}
 			return j.checkSkew(ctx, s, r.admin, &s.Preflight)
 		}},
-		phases.Check{Name: "SameLoadBalancer", Run: func(context.Context) error {
+		faults.Check{Name: "SameLoadBalancer", Run: func(context.Context) error {
 			return claim.SameLoadBalancer(j.in.Config.LoadBalancer, c.Cluster.LoadBalancer)
 		}},
-		phases.Check{Name: "KubeVIP", Run: func(ctx context.Context) error {
+		faults.Check{Name: "KubeVIP", Run: func(ctx context.Context) error {
 			r, err := once(ctx)
 			if err != nil {
 				return nil // another check reports why
 			}
 			return j.checkKubeVIP(ctx, r.admin)
 		}},
-		phases.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error { return s.Balancing.Problems(ctx) }},
+		faults.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error { return s.Balancing.Problems(ctx) }},
 	)
 	t.Extra = append(t.Extra, s.Datastore.Checks()...)
 	t.Extra = append(t.Extra, j.ExternalChecks(&c.Cluster, &external.Task{Joining: true}, func(ctx context.Context) (host.Files, error) {
@@ -157,12 +158,12 @@ func (j *joiner) rehearse(ctx context.Context, s *Joining) (*rehearsal, error) {
 	t := Joining{download: s.download, NodeTasks: app.NodeTasks{PKI: s.PKI, Kubeconfig: s.Kubeconfig}}
 	t.download.Host, t.PKI.Host, t.Kubeconfig.Host, t.Kubeconfig.Keys = r.files, r.files, r.files, nil
 	t.Kubeconfig.Algorithm = certs.ECDSAP256 // an RSA key takes as long as all other checks
-	list := []phases.Phase[Joining]{
-		phases.Lift(publish.DownloadPhase(), func(s *Joining) *publish.Task { return &s.download }),
-		phases.Lift(pki.SharedPhase(), func(s *Joining) *pki.Task { return &s.PKI }),
-		phases.Lift(kubeconfig.AdminPhase(), func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig }),
+	list := []workflow.Phase[Joining]{
+		workflow.Lift(publish.DownloadPhase(), func(s *Joining) *publish.Task { return &s.download }),
+		workflow.Lift(pki.SharedPhase(), func(s *Joining) *pki.Task { return &s.PKI }),
+		workflow.Lift(kubeconfig.AdminPhase(), func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig }),
 	}
-	if err := phases.Run(ctx, list, &t, phases.Options{Now: j.Now}); err != nil {
+	if err := workflow.Run(ctx, list, &t, workflow.Options{Now: j.Now}); err != nil {
 		return nil, app.WithoutPhase(err)
 	}
 	r.admin = kube.Patient(j.DialAPI(r.files, j.found.Endpoint, []string{nodefiles.Conf("admin.conf")}), j.config.Timeouts.KubernetesAPI)

@@ -8,14 +8,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/bootstrap/sharedsecret"
 	"github.com/hactl/hactl/internal/defaults"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/defaults/unasked"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/datastore"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/sharedsecret"
-	"github.com/hactl/hactl/phases/shared/unasked"
 )
 
 // joiner is one join: the machine, and the cluster once discovery has found
@@ -76,16 +77,16 @@ func (j *joiner) complete(ctx context.Context) error {
 
 // locateCluster finds the cluster, and asks it for its configuration. It is shown as
 // a phase, but is not in the list: every phase of join needs it.
-func (j *joiner) locateCluster(ctx context.Context, notify func(phases.Event)) error {
-	list := []phases.Phase[joiner]{{
+func (j *joiner) locateCluster(ctx context.Context, notify func(workflow.Event)) error {
+	list := []workflow.Phase[joiner]{{
 		Name:  "discovery",
 		Title: "find the cluster and verify its identity",
 		Apply: func(ctx context.Context, j *joiner) error { return j.discover(ctx, notify) },
 	}}
-	return phases.Run(ctx, list, j, phases.Options{Notify: notify, Now: j.Now})
+	return workflow.Run(ctx, list, j, workflow.Options{Notify: notify, Now: j.Now})
 }
 
-func (j *joiner) discover(ctx context.Context, notify func(phases.Event)) error {
+func (j *joiner) discover(ctx context.Context, notify func(workflow.Event)) error {
 	c := j.in.Config
 	if j.needsExample(ctx) {
 		if err := j.useExample(ctx); err != nil {
@@ -137,7 +138,7 @@ func (j *joiner) discover(ctx context.Context, notify func(phases.Event)) error 
 	}
 	j.config.Local, j.config.CertificateKey = c.ControlPlane.Local, c.ControlPlane.CertificateKey
 	if cluster.ControlPlaneEndpoint.IsZero() {
-		return phases.CodePreflight.Fault("the cluster has no control-plane endpoint, so it cannot have a second control plane", errors.New("its nodes would all depend on the first one's address"),
+		return faults.CodePreflight.Fault("the cluster has no control-plane endpoint, so it cannot have a second control plane", errors.New("its nodes would all depend on the first one's address"),
 			"set controlPlaneEndpoint in ConfigMap kube-system/kubeadm-config to an address that leads to all control planes, and create the certificates and kubeconfigs again")
 	}
 	return nil

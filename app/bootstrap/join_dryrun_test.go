@@ -17,9 +17,9 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // dryJoin runs join in a world and checks that nothing happened to it.
@@ -76,8 +76,8 @@ func TestJoinDryRun(t *testing.T) {
 				if list := promised(again.DryRun); len(list) > 0 {
 					t.Errorf("%s: a second run would do %q", c.reason, list)
 				}
-				ends := c.ends(phases.Unchanged)
-				ends["kubelet-wait-bootstrap"] = phases.Skipped
+				ends := c.ends(workflow.Unchanged)
+				ends["kubelet-wait-bootstrap"] = workflow.Skipped
 				if diff := cmp.Diff(ends, l.Ends()); diff != "" {
 					t.Errorf("%s: a dry run of a second run: -want +got\n%s", c.reason, diff)
 				}

@@ -8,13 +8,13 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 )
 
 // exampleToken is the one with which a dry run of kubeadm join needs no cluster
@@ -41,7 +41,7 @@ func (j *joiner) needsExample(ctx context.Context) bool {
 // useExample makes discovery find a cluster in memory that has the default configuration.
 func (j *joiner) useExample(ctx context.Context) error {
 	server := "https://" + j.in.Config.Discovery.Token.Endpoint.String()
-	phases.Warn(ctx, "nothing answers at "+server+", so this dry run shows a join to an example cluster")
+	workflow.Warn(ctx, "nothing answers at "+server+", so this dry run shows a join to an example cluster")
 	files, err := j.exampleCerts(ctx)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (j *joiner) useExample(ctx context.Context) error {
 	c.Cluster.ControlPlaneEndpoint = j.in.Config.Discovery.Token.Endpoint
 	c.Default()
 	c.Resolve(config.Facts{Hostname: name, Address: netip.MustParseAddr(exampleAddress)})
-	upload := []phases.Phase[publish.Task]{publish.ConfigPhase()}
+	upload := []workflow.Phase[publish.Task]{publish.ConfigPhase()}
 	task := &publish.Task{API: api, Cluster: &c.Cluster, Limit: c.Timeouts.KubernetesAPI}
 	if plane := j.in.Config.ControlPlane; plane != nil {
 		task.Host, task.Now, task.Upload, task.Key = files, j.Now, true, plane.CertificateKey
@@ -76,5 +76,5 @@ func (j *joiner) useExample(ctx context.Context) error {
 			return err
 		}
 	}
-	return phases.Run(ctx, upload, task, phases.Options{Now: j.Now})
+	return workflow.Run(ctx, upload, task, workflow.Options{Now: j.Now})
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // The control plane of the example cluster, at an address for documentation (RFC 5737).
@@ -29,7 +29,7 @@ func (j *joiner) exampleCerts(ctx context.Context) (host.Files, error) {
 		Host: host.NewMemory(), Dir: config.DefaultCertsDir, Algorithm: certs.ECDSAP256, Now: j.Now,
 		NodeName: exampleName, AdvertiseAddress: netip.MustParseAddr(exampleAddress), ServiceDomain: "cluster.local",
 	}
-	return t.Host, phases.Run(ctx, []phases.Phase[pki.Task]{pki.Phase()}, t, phases.Options{Now: j.Now})
+	return t.Host, workflow.Run(ctx, []workflow.Phase[pki.Task]{pki.Phase()}, t, workflow.Options{Now: j.Now})
 }
 
 // examplePlane gives the example cluster a control plane, which is never dialed.

@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/holders"
-	"github.com/hactl/hactl/internal/kubevip"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/lb/holders"
+	"github.com/hactl/hactl/internal/lb/kubevip"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // checkKubeVIP warns if other control planes hold the endpoint with a static pod that this one lacks.
@@ -25,6 +25,6 @@ func (j *joiner) checkKubeVIP(ctx context.Context, api kube.API) error {
 	if i < 0 {
 		return nil
 	}
-	return phases.Warningf("%s holds the endpoint's address on the other control planes, but this one lacks it and cannot take over; "+
+	return faults.Warningf("%s holds the endpoint's address on the other control planes, but this one lacks it and cannot take over; "+
 		"copy its manifest from %s on %s", kubevip.Name, config.ManifestsDir, others[i].Node)
 }

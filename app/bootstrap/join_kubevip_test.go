@@ -6,7 +6,7 @@ import (
 
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/holders"
+	"github.com/hactl/hactl/internal/lb/holders"
 )
 
 func TestJoinWarnsWithoutKubeVIP(t *testing.T) {

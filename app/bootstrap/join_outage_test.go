@@ -16,8 +16,8 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // newOldJoinWorld is newJoinWorld some time after init, when the kubelet of cp-1 has registered
@@ -32,10 +32,10 @@ func newOldJoinWorld(t *testing.T) *apptest.JoinWorld {
 }
 
 // outage makes the cluster answer nothing for a time, from the beginning of a phase.
-func outage(w *apptest.JoinWorld, phase string, last time.Duration) func(phases.Event) {
+func outage(w *apptest.JoinWorld, phase string, last time.Duration) func(workflow.Event) {
 	var over time.Time
-	return func(e phases.Event) {
-		if e.Phase != phase || e.Kind != phases.Started {
+	return func(e workflow.Event) {
+		if e.Phase != phase || e.Kind != workflow.Started {
 			return
 		}
 		over = time.Now().Add(last)

@@ -17,15 +17,15 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 )
 
 // refusedJoin runs join, which must be refused with the exit code and by all
 // of the words, and change nothing.
-func refusedJoin(w *apptest.JoinWorld, in bootstrap.JoinInput, code phases.Code, words ...string) {
+func refusedJoin(w *apptest.JoinWorld, in bootstrap.JoinInput, code faults.Code, words ...string) {
 	w.T.Helper()
 	before := w.Everything()
 	_, _, err := w.Join(w.T.Context(), in, nil)
@@ -119,7 +119,7 @@ type refusal struct {
 	reason string
 	before func(*apptest.JoinWorld)
 	in     bootstrap.JoinInput
-	code   phases.Code
+	code   faults.Code
 	words  []string
 }
 
@@ -144,35 +144,35 @@ func without(in bootstrap.JoinInput, path string) bootstrap.JoinInput {
 func takenMachines() map[string]refusal {
 	return map[string]refusal{
 		"ForeignKubelet": {"the kubelet is in another cluster", func(w *apptest.JoinWorld) { foreign(w, apptest.KubeletConf) }, apptest.Worker(),
-			phases.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
+			faults.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
 		"ForeignKubeletPlane": {"and so for a control plane", func(w *apptest.JoinWorld) { foreign(w, apptest.KubeletConf) }, apptest.Plane(),
-			phases.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
+			faults.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
 		"ForeignUnchecked": {"nobody looks in preflight", func(w *apptest.JoinWorld) { foreign(w, apptest.KubeletConf) }, without(apptest.Plane(), "preflight"),
-			phases.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
+			faults.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
 		"ForeignAlone": {"nor for a phase alone", func(w *apptest.JoinWorld) { foreign(w, apptest.KubeletConf) }, alonePhase(apptest.Plane(), "control-plane-prepare"),
-			phases.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
+			faults.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
 		"ForeignBootstrap": {"a join of another cluster was begun", func(w *apptest.JoinWorld) { foreign(w, apptest.BootstrapConf) }, apptest.Worker(),
-			phases.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
+			faults.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
 		"ForeignAdmin": {"an administrator's file of another cluster", func(w *apptest.JoinWorld) { foreign(w, "/etc/kubernetes/admin.conf") }, apptest.Plane(),
-			phases.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
+			faults.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
 		"ForeignCAWorker": {"another cluster's CA", func(w *apptest.JoinWorld) { w.File("/etc/kubernetes/pki/ca.crt", string(otherCA(w)), 0o644) }, apptest.Worker(),
-			phases.CodePreflight, []string{"/etc/kubernetes/pki/ca.crt", "hactl reset"}},
+			faults.CodePreflight, []string{"/etc/kubernetes/pki/ca.crt", "hactl reset"}},
 		"ForeignCAPlane": {"the same where certificates are downloaded", func(w *apptest.JoinWorld) { w.File("/etc/kubernetes/pki/ca.crt", string(otherCA(w)), 0o644) }, apptest.Plane(),
-			phases.CodePreflight, []string{"/etc/kubernetes/pki/ca.crt", "hactl reset"}},
+			faults.CodePreflight, []string{"/etc/kubernetes/pki/ca.crt", "hactl reset"}},
 		"OtherFound": {"the node is in, and discovery finds another cluster", func(w *apptest.JoinWorld) {
 			w.MustJoin(apptest.Worker())
 			w.Found = func(f *discovery.Found) { f.CA = otherCA(w) }
-		}, apptest.Worker(), phases.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
+		}, apptest.Worker(), faults.CodeUnsafe, []string{"node of another cluster", "hactl reset"}},
 		"Damaged": {"a file was cut short", func(w *apptest.JoinWorld) { w.File(apptest.KubeletConf, "apiVersion: v1\n", 0o600) }, apptest.Worker(),
-			phases.CodeFailed, []string{apptest.KubeletConf, "move it away"}},
+			faults.CodeFailed, []string{apptest.KubeletConf, "move it away"}},
 		"NameTaken": {"another machine has the name", func(w *apptest.JoinWorld) { node(w, "cp-2", "10.0.0.99") }, apptest.Worker(),
-			phases.CodePreflight, []string{"cp-2", "10.0.0.99", "--node-name", "hactl node remove cp-2"}},
+			faults.CodePreflight, []string{"cp-2", "10.0.0.99", "--node-name", "hactl node remove cp-2"}},
 		"NameTakenPlane": {"and so for a control plane", func(w *apptest.JoinWorld) { node(w, "cp-2", "10.0.0.99") }, apptest.Plane(),
-			phases.CodePreflight, []string{"cp-2", "10.0.0.99"}},
+			faults.CodePreflight, []string{"cp-2", "10.0.0.99"}},
 		"NameTakenNowhere": {"that tells no address", func(w *apptest.JoinWorld) { node(w, "cp-2", "") }, apptest.Worker(),
-			phases.CodePreflight, []string{"cp-2", "an unknown address"}},
+			faults.CodePreflight, []string{"cp-2", "an unknown address"}},
 		"NameTakenByName": {"whose kubelet reports a host name as its address", func(w *apptest.JoinWorld) { node(w, "cp-2", "other.example.com") }, apptest.Worker(),
-			phases.CodePreflight, []string{"cp-2", "other.example.com", "--node-name"}},
+			faults.CodePreflight, []string{"cp-2", "other.example.com", "--node-name"}},
 	}
 }
 
@@ -181,16 +181,16 @@ func badClusters() map[string]refusal {
 	wrongKey := with(apptest.Plane(), func(c *config.JoinNode) { c.ControlPlane.CertificateKey = config.Secret(strings.Repeat("ab", 32)) })
 	return map[string]refusal{
 		"Peers": {"etcd on the other control plane cannot be reached", func(w *apptest.JoinWorld) { w.Unreachable = ":2380" }, apptest.Plane(),
-			phases.CodePreflight, []string{"cp-1 (10.0.0.11)", "2380"}},
-		"Key": {"a key that opens nothing", func(*apptest.JoinWorld) {}, wrongKey, phases.CodePreflight, []string{"key"}},
+			faults.CodePreflight, []string{"cp-1 (10.0.0.11)", "2380"}},
+		"Key": {"a key that opens nothing", func(*apptest.JoinWorld) {}, wrongKey, faults.CodePreflight, []string{"key"}},
 		"NoKey": {"neither key nor certificates", func(*apptest.JoinWorld) {}, apptest.OnDisk(),
-			phases.CodePreflight, []string{"/etc/kubernetes/pki/ca.crt", "--certificate-key"}},
+			faults.CodePreflight, []string{"/etc/kubernetes/pki/ca.crt", "--certificate-key"}},
 		"NotMounted": {"files that the components are given", func(*apptest.JoinWorld) {}, apptest.Plane(),
-			phases.CodePreflight, []string{"/etc/audit/policy.yaml, /etc/oidc/ca.crt", "extraVolumes"}},
+			faults.CodePreflight, []string{"/etc/audit/policy.yaml, /etc/oidc/ca.crt", "extraVolumes"}},
 		"NotInMount": {"files that an argument names in a directory", func(w *apptest.JoinWorld) {
 			w.File("/etc/audit/policy.yaml", "content", 0o600)
 			w.File("/etc/oidc/other.crt", "content", 0o600)
-		}, apptest.Plane(), phases.CodePreflight, []string{"missing on this machine: /etc/oidc/ca.crt: ", "field files"}},
+		}, apptest.Plane(), faults.CodePreflight, []string{"missing on this machine: /etc/oidc/ca.crt: ", "field files"}},
 		"Moving": {"a migration to etcd was killed, and the configuration names the old datastore", func(w *apptest.JoinWorld) {
 			own := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "hactl-config"}, Data: map[string]string{
 				"HighAvailability": "apiVersion: hactl.io/v1alpha1\nkind: HighAvailability\ndatastore: {type: postgres, endpoint: db.example.com, user: hactl}\n",
@@ -198,9 +198,9 @@ func badClusters() map[string]refusal {
 			if err := errors.Join(w.API.Set(own), publish.SetMoving(w.T.Context(), w.API, 0, true)); err != nil {
 				w.T.Fatal(err)
 			}
-		}, apptest.Plane(), phases.CodePreflight, []string{"migration of the cluster to etcd is not finished", "hactl datastore migrate --to etcd"}},
+		}, apptest.Plane(), faults.CodePreflight, []string{"migration of the cluster to etcd is not finished", "hactl datastore migrate --to etcd"}},
 		"NoEndpoint": {"a cluster of one address", func(w *apptest.JoinWorld) { edit(w, "controlPlaneEndpoint: lb.example.com:6443\n", "") }, apptest.Plane(),
-			phases.CodePreflight, []string{"no control-plane endpoint", "controlPlaneEndpoint"}},
+			faults.CodePreflight, []string{"no control-plane endpoint", "controlPlaneEndpoint"}},
 	}
 }
 
@@ -209,12 +209,12 @@ func badInputs() map[string]refusal {
 	nowhere := with(apptest.Worker(), func(c *config.JoinNode) { c.Discovery = config.Discovery{} })
 	return map[string]refusal{
 		"Setting": {"a setting is not valid", func(*apptest.JoinWorld) {}, with(apptest.Worker(), func(c *config.JoinNode) { c.Node.Name = "-x-" }),
-			phases.CodeUsage, []string{"nodeRegistration.name"}},
-		"NoDiscovery": {"nothing says where the cluster is", func(*apptest.JoinWorld) {}, nowhere, phases.CodeUsage, []string{"discovery"}},
+			faults.CodeUsage, []string{"nodeRegistration.name"}},
+		"NoDiscovery": {"nothing says where the cluster is", func(*apptest.JoinWorld) {}, nowhere, faults.CodeUsage, []string{"discovery"}},
 		"NoDiscoveryAlone": {"nor does what is there, for a phase alone", func(*apptest.JoinWorld) {}, alonePhase(nowhere, "kubelet-start"),
-			phases.CodeUsage, []string{"how to find the cluster", "hactl token create"}},
-		"WorkerPhase": {"a worker has no etcd", func(*apptest.JoinWorld) {}, alonePhase(apptest.Worker(), "etcd-join"), phases.CodeUsage, []string{"etcd-join", "--control-plane"}},
-		"Phase":       {"there is no such phase", func(*apptest.JoinWorld) {}, without(apptest.Worker(), "etcd"), phases.CodeUsage, []string{"etcd-join"}},
+			faults.CodeUsage, []string{"how to find the cluster", "hactl token create"}},
+		"WorkerPhase": {"a worker has no etcd", func(*apptest.JoinWorld) {}, alonePhase(apptest.Worker(), "etcd-join"), faults.CodeUsage, []string{"etcd-join", "--control-plane"}},
+		"Phase":       {"there is no such phase", func(*apptest.JoinWorld) {}, without(apptest.Worker(), "etcd"), faults.CodeUsage, []string{"etcd-join"}},
 	}
 }
 
@@ -301,7 +301,7 @@ func TestJoinMustMatch(t *testing.T) {
 				c.change(&given)
 				in.Given = &given
 				if c.words != nil {
-					refusedJoin(w, in, phases.CodePreflight, c.words...)
+					refusedJoin(w, in, faults.CodePreflight, c.words...)
 					return
 				}
 				if _, _, err := w.Join(t.Context(), in, nil); err != nil {
@@ -336,7 +336,7 @@ func TestJoinMatchesRunning(t *testing.T) {
 					t.Fatal(err)
 				}
 				if c.words != nil {
-					refusedJoin(w, apptest.Plane(), phases.CodePreflight, c.words...)
+					refusedJoin(w, apptest.Plane(), faults.CodePreflight, c.words...)
 					return
 				}
 				if _, _, err := w.Join(t.Context(), apptest.Plane(), nil); err != nil {
@@ -352,11 +352,11 @@ func TestJoinOfInitNode(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		before func(*apptest.World) // the machine that joins
-		code   phases.Code
+		code   faults.Code
 		words  []string
 	}{
-		"Other": {"it is a cluster of its own", func(w *apptest.World) { w.Must(apptest.Input()) }, phases.CodeUnsafe, []string{"hactl init made", "hactl reset"}},
-		"Begun": {"its init was interrupted", func(w *apptest.World) { stopAfter(w, apptest.Input(), "certs/ca") }, phases.CodeUnsafe, []string{"hactl init made", "hactl reset"}},
+		"Other": {"it is a cluster of its own", func(w *apptest.World) { w.Must(apptest.Input()) }, faults.CodeUnsafe, []string{"hactl init made", "hactl reset"}},
+		"Begun": {"its init was interrupted", func(w *apptest.World) { stopAfter(w, apptest.Input(), "certs/ca") }, faults.CodeUnsafe, []string{"hactl init made", "hactl reset"}},
 		"Nothing": {"its init made nothing", func(w *apptest.World) {
 			w.Fuse.Store(2)
 			if _, _, err := w.Init(w.T.Context(), apptest.Input(), nil); err == nil {
@@ -399,8 +399,8 @@ func TestJoinOfFirstNode(t *testing.T) {
 		own.Host, own.Etcd = w.First.Host, w.Etcd
 		own.Running.Store(true)
 		own.Serving.Store(true)
-		refusedJoin(own, apptest.Plane(), phases.CodeUnsafe, "a member of the cluster already", "hactl status")
-		refusedJoin(own, apptest.Worker(), phases.CodeUnsafe, "a member of the cluster already", "hactl status")
+		refusedJoin(own, apptest.Plane(), faults.CodeUnsafe, "a member of the cluster already", "hactl status")
+		refusedJoin(own, apptest.Worker(), faults.CodeUnsafe, "a member of the cluster already", "hactl status")
 		own.MustJoin(alonePhase(apptest.Plane(), "control-plane-join/mark-control-plane"))
 	})
 }

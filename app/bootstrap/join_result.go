@@ -5,10 +5,10 @@ import (
 	"io"
 	"strings"
 
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // Joined is the result of join. In JSON it is an object with these

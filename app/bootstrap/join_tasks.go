@@ -9,27 +9,27 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/machine/crashlog"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/encryption"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/symptom"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/controlplane/encryption"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/node/identity"
+	"github.com/hactl/hactl/phases/node/kubelet"
 	"github.com/hactl/hactl/templates/patch"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // tasks makes the tasks. They share the configuration and the ports.
-func (j *joiner) tasks(ctx context.Context, notify func(phases.Event)) (*Joining, error) {
+func (j *joiner) tasks(ctx context.Context, notify func(workflow.Event)) (*Joining, error) {
 	c := j.config
 	if err := j.LoadJournal(ctx); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (j *joiner) tasks(ctx context.Context, notify func(phases.Event)) (*Joining
 		return nil, err
 	}
 	var set *patch.Set
-	if phases.Needed(JoinPhases(), j.in.Only, patches[Joining]) {
+	if workflow.Needed(JoinPhases(), j.in.Only, patches[Joining]) {
 		var err error
 		if set, err = j.Patches(ctx, c.PatchesDir, notify); err != nil {
 			return nil, err
@@ -125,7 +125,7 @@ func (j *joiner) controlPlane(ctx context.Context, s *Joining, set *patch.Set) {
 	s.member.Patches, s.ControlPlane.Patches = set, set
 	if j.Files == nil {
 		here := staticpods.Node{Host: j.Host, Runtime: j.Runtime, Name: c.Node.Name}
-		watch := symptom.NewWatch(j.Runtime, member.Name)
+		watch := crashlog.NewWatch(j.Runtime, member.Name)
 		s.member.Crashed, s.member.Forget = watch.Crashed, here.Forget
 		s.member.Restart = func(ctx context.Context) error { return here.Restart(ctx, member.Name, watch) }
 		s.member.Serves = here.EtcdServes

@@ -11,8 +11,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // way is one of the ordinary ways to join.
@@ -44,8 +44,8 @@ func (c way) lacks(path string) bool {
 // shown are the phases of join that are for the role and are shown.
 func (c way) shown() []string {
 	list := []string{"discovery"}
-	phases.Walk(bootstrap.JoinPhases(), func(path string, p *phases.Phase[bootstrap.Joining]) {
-		if len(p.Phases) == 0 && !p.Hidden && !c.lacks(path) && (c.in().Config.ControlPlane != nil || phases.Needed(bootstrap.JoinPhases(), []string{path}, func(p *phases.Phase[bootstrap.Joining]) bool { return p.Worker })) {
+	workflow.Walk(bootstrap.JoinPhases(), func(path string, p *workflow.Phase[bootstrap.Joining]) {
+		if len(p.Phases) == 0 && !p.Hidden && !c.lacks(path) && (c.in().Config.ControlPlane != nil || workflow.Needed(bootstrap.JoinPhases(), []string{path}, func(p *workflow.Phase[bootstrap.Joining]) bool { return p.Worker })) {
 			list = append(list, path)
 		}
 	})
@@ -55,9 +55,9 @@ func (c way) shown() []string {
 // commands are the phases that a person can run alone, from top to bottom.
 func (c way) commands() []string {
 	var list []string
-	phases.Walk(bootstrap.JoinPhases(), func(path string, p *phases.Phase[bootstrap.Joining]) {
-		group := slices.ContainsFunc(p.Phases, func(p phases.Phase[bootstrap.Joining]) bool { return !p.Hidden })
-		if !p.Hidden && !group && !c.lacks(path) && (c.in().Config.ControlPlane != nil || phases.Needed(bootstrap.JoinPhases(), []string{path}, func(p *phases.Phase[bootstrap.Joining]) bool { return p.Worker })) {
+	workflow.Walk(bootstrap.JoinPhases(), func(path string, p *workflow.Phase[bootstrap.Joining]) {
+		group := slices.ContainsFunc(p.Phases, func(p workflow.Phase[bootstrap.Joining]) bool { return !p.Hidden })
+		if !p.Hidden && !group && !c.lacks(path) && (c.in().Config.ControlPlane != nil || workflow.Needed(bootstrap.JoinPhases(), []string{path}, func(p *workflow.Phase[bootstrap.Joining]) bool { return p.Worker })) {
 			list = append(list, path)
 		}
 	})
@@ -68,14 +68,14 @@ func (c way) commands() []string {
 var checks = []string{"discovery", "claim", "preflight", "wait-control-plane"}
 
 // ends are how the phases end, where those with work end by kind.
-func (c way) ends(kind phases.Kind) map[string]phases.Kind {
-	want := map[string]phases.Kind{}
+func (c way) ends(kind workflow.Kind) map[string]workflow.Kind {
+	want := map[string]workflow.Kind{}
 	for _, path := range c.shown() {
 		switch {
 		case slices.Contains(c.skipped, path):
-			want[path] = phases.Skipped
+			want[path] = workflow.Skipped
 		case slices.Contains(checks, path):
-			want[path] = phases.Finished
+			want[path] = workflow.Finished
 		default:
 			want[path] = kind
 		}
@@ -93,13 +93,13 @@ func TestJoin(t *testing.T) {
 				if err != nil {
 					t.Fatal(app.Explain(err))
 				}
-				if diff := cmp.Diff(c.ends(phases.Finished), l.Ends()); diff != "" {
+				if diff := cmp.Diff(c.ends(workflow.Finished), l.Ends()); diff != "" {
 					t.Errorf("%s: -want +got\n%s", c.reason, diff)
 				}
 				joined(w, c, r)
 
 				before, changes := w.Everything(), w.Changes.Load()
-				if diff := cmp.Diff(c.ends(phases.Unchanged), w.MustJoin(c.in()).Ends()); diff != "" {
+				if diff := cmp.Diff(c.ends(workflow.Unchanged), w.MustJoin(c.in()).Ends()); diff != "" {
 					t.Errorf("a second run finds everything: -want +got\n%s", diff)
 				}
 				if n := w.Changes.Load() - changes; n > 0 {
@@ -229,7 +229,7 @@ func TestJoinSkip(t *testing.T) {
 				l := w.MustJoin(in)
 				for _, path := range c.skip {
 					for end, kind := range l.Ends() {
-						if (end == path || strings.HasPrefix(end, path+"/")) && kind != phases.Skipped {
+						if (end == path || strings.HasPrefix(end, path+"/")) && kind != workflow.Skipped {
 							t.Errorf("%s: %s is %s", c.reason, end, kind)
 						}
 					}

@@ -5,24 +5,24 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/autosnapshot"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/certs/autorenew"
+	"github.com/hactl/hactl/phases/controlplane/hardening"
 	"github.com/hactl/hactl/phases/datastore"
-	"github.com/hactl/hactl/phases/hardening"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/node/identity"
 )
 
 // patches says that a phase writes what users can patch.
-func patches[S any](p *phases.Phase[S]) bool { return p.Patches }
+func patches[S any](p *workflow.Phase[S]) bool { return p.Patches }
 
 // Configured leaves out of a whole run the phases that kubeadm does not have and that
 // the configuration does not ask for.
-func Configured[S any](list []phases.Phase[S], t *app.NodeTasks, only []string) []phases.Phase[S] {
-	return slices.DeleteFunc(list, func(p phases.Phase[S]) bool {
+func Configured[S any](list []workflow.Phase[S], t *app.NodeTasks, only []string) []workflow.Phase[S] {
+	return slices.DeleteFunc(list, func(p workflow.Phase[S]) bool {
 		return len(only) == 0 && (t.Balancing.LB == nil && p.Name == loadbalancer.NodePhase().Name ||
 			!t.PodNetwork.Wanted && p.Name == podnetwork.Phase().Name ||
 			!t.Renewal.Wanted && p.Name == autorenew.EnablePhase().Name ||
@@ -37,7 +37,7 @@ func Configured[S any](list []phases.Phase[S], t *app.NodeTasks, only []string) 
 
 // andThen calls next when the phase, or the last one of a group, has done its
 // work.
-func andThen[S any](p phases.Phase[S], next func(*S)) phases.Phase[S] {
+func andThen[S any](p workflow.Phase[S], next func(*S)) workflow.Phase[S] {
 	if last := len(p.Phases) - 1; last >= 0 {
 		p.Phases[last] = andThen(p.Phases[last], next)
 		return p

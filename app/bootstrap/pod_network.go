@@ -8,13 +8,13 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/addons/podparts"
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/podparts"
-	"github.com/hactl/hactl/internal/vxlanguard"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // choosePodNetwork checks the name of the pod network, and gives a new cluster with one the
@@ -28,13 +28,13 @@ func (in *InitInput) choosePodNetwork() error {
 		}
 		versions := nodeinfo.Versions{}
 		if err := versions.Set(part.Name(), *version); err != nil || in.PodNetwork == "" {
-			return phases.CodeUsage.Fault("--"+part.Name()+"-version needs --pod-network flannel and an exact version", err,
+			return faults.CodeUsage.Fault("--"+part.Name()+"-version needs --pod-network flannel and an exact version", err,
 				"correct it, or leave it out")
 		}
 		*version = versions[part.Name()]
 	}
 	if in.Policies.Wish == config.On && (in.PodNetwork == "" || in.PostponePolicies) {
-		return phases.CodeUsage.Fault("--network-policies needs --pod-network flannel, and excludes --postpone-network-policies", nil,
+		return faults.CodeUsage.Fault("--network-policies needs --pod-network flannel, and excludes --postpone-network-policies", nil,
 			"correct that, or leave it out")
 	}
 	routes, err := parseRoutes(in.Routes)
@@ -42,7 +42,7 @@ func (in *InitInput) choosePodNetwork() error {
 		return err
 	}
 	if routes != "" && in.PodNetwork == "" {
-		return phases.CodeUsage.Fault("--route-to-pods-from needs --pod-network flannel", nil, "add that, or leave it out")
+		return faults.CodeUsage.Fault("--route-to-pods-from needs --pod-network flannel", nil, "add that, or leave it out")
 	}
 	in.Routes = string(routes)
 	return choosePodNetwork(in.PodNetwork, &in.Config.Cluster)
@@ -51,14 +51,14 @@ func (in *InitInput) choosePodNetwork() error {
 func parseRoutes(text string) (vxlanguard.Routes, error) {
 	routes, err := vxlanguard.ParseRoutes(text)
 	if err != nil {
-		return "", phases.CodeUsage.Fault("--route-to-pods-from is not valid", err, "for example: --route-to-pods-from 10.0.0.0/24,10.0.1.5")
+		return "", faults.CodeUsage.Fault("--route-to-pods-from is not valid", err, "for example: --route-to-pods-from 10.0.0.0/24,10.0.1.5")
 	}
 	return routes, nil
 }
 
 func choosePodNetwork(name string, c *config.Cluster) error {
 	if name != "" && name != podnetwork.Flannel {
-		return phases.CodeUsage.Fault(fmt.Sprintf("hactl cannot install the pod network %q", name), nil,
+		return faults.CodeUsage.Fault(fmt.Sprintf("hactl cannot install the pod network %q", name), nil,
 			"use --pod-network flannel, or leave the flag out and apply that network's manifest after init")
 	}
 	if networking := &c.Networking; name != "" && len(networking.PodSubnets) == 0 {

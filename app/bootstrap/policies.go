@@ -11,14 +11,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	appcheck "github.com/hactl/hactl/app/check"
+	"github.com/hactl/hactl/internal/addons/netpolicy"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/netpolicy"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // PoliciesInput is what SwitchPolicies needs from its caller.
@@ -60,7 +61,7 @@ func (r *PoliciesResult) Text(w io.Writer) error {
 }
 
 // SwitchPolicies gives the cluster of this control plane the policy controller, or removes it.
-func SwitchPolicies(ctx context.Context, a *app.App, in PoliciesInput, notify func(phases.Event)) (*PoliciesResult, error) {
+func SwitchPolicies(ctx context.Context, a *app.App, in PoliciesInput, notify func(workflow.Event)) (*PoliciesResult, error) {
 	t, err := in.task()
 	if err != nil {
 		return nil, err
@@ -84,8 +85,8 @@ func SwitchPolicies(ctx context.Context, a *app.App, in PoliciesInput, notify fu
 		t.Before = trial.before
 		t.Prove = trial.prove
 	}
-	list := []phases.Phase[podnetwork.Switch]{podnetwork.SwitchPhase(t.To)}
-	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	list := []workflow.Phase[podnetwork.Switch]{podnetwork.SwitchPhase(t.To)}
+	if err := workflow.Run(ctx, list, t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &PoliciesResult{State: t.State, Unreached: t.Unreached, wasCleaning: t.To == podnetwork.Clean}, nil
@@ -94,7 +95,7 @@ func SwitchPolicies(ctx context.Context, a *app.App, in PoliciesInput, notify fu
 func (in PoliciesInput) task() (*podnetwork.Switch, error) {
 	t := &podnetwork.Switch{To: netpolicy.State(in.To)}
 	if !slices.Contains([]netpolicy.State{netpolicy.On, netpolicy.Off, netpolicy.Unset, podnetwork.Clean}, t.To) {
-		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%.80q is none of on, off, unset and clean", in.To), nil,
+		return nil, faults.CodeUsage.Fault(fmt.Sprintf("%.80q is none of on, off, unset and clean", in.To), nil,
 			"for example: hactl node network-policies on")
 	}
 	if in.Version == "" {
@@ -103,7 +104,7 @@ func (in PoliciesInput) task() (*podnetwork.Switch, error) {
 	versions := nodeinfo.Versions{}
 	takesVersion := t.To == netpolicy.On || t.To == podnetwork.Clean
 	if err := versions.Set(nodeinfo.KubeRouter, in.Version); err != nil || !takesVersion {
-		return nil, phases.CodeUsage.Fault("--kube-router-version needs on or clean, and an exact version", err, "correct it, or leave it out")
+		return nil, faults.CodeUsage.Fault("--kube-router-version needs on or clean, and an exact version", err, "correct it, or leave it out")
 	}
 	t.Version = versions[nodeinfo.KubeRouter]
 	return t, nil
@@ -116,17 +117,17 @@ type policyTrial struct {
 }
 
 func (t *policyTrial) check(ctx context.Context, limit time.Duration) (*check.Result, error) {
-	return appcheck.Check(ctx, t.app, appcheck.Input{Limit: limit}, func(phases.Event) {})
+	return appcheck.Check(ctx, t.app, appcheck.Input{Limit: limit}, func(workflow.Event) {})
 }
 
 func (t *policyTrial) before(ctx context.Context) (err error) {
-	phases.Report(ctx, "checking the cluster without the controller")
+	workflow.Report(ctx, "checking the cluster without the controller")
 	t.baseline, err = t.check(ctx, 30*time.Second)
 	return err
 }
 
 func (t *policyTrial) prove(ctx context.Context) error {
-	phases.Report(ctx, "checking the cluster with the controller")
+	workflow.Report(ctx, "checking the cluster with the controller")
 	r, err := t.check(ctx, time.Minute)
 	if err != nil {
 		return err

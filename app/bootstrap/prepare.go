@@ -9,16 +9,17 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/firewall"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/download"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/unfinished"
 	"github.com/hactl/hactl/phases/datastore"
-	"github.com/hactl/hactl/phases/port/download"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/shared/firewall"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/unfinished"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/machine/prepare"
 )
 
 // Sources say where the software of a machine comes from. The zero value means the projects'
@@ -61,7 +62,7 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 	}
 	versions, err := nodeinfo.ParseVersions(strings.FieldsFunc(from.Software, func(r rune) bool { return r == ',' }))
 	if err != nil || len(versions.OfHosts()) < len(versions) {
-		return nil, phases.CodeUsage.Fault("--software takes versions of containerd, runc and cni-plugins", err,
+		return nil, faults.CodeUsage.Fault("--software takes versions of containerd, runc and cni-plugins", err,
 			"for example: --software containerd=v2.3.9,runc=v1.5.4")
 	}
 	if err := from.checkPorts(); err != nil {
@@ -89,7 +90,7 @@ func labelsOf(mirror *download.Source) func(context.Context, string) (string, er
 }
 
 // DefaultVersion returns the version for a new cluster on other machines. Mirror may be "".
-func DefaultVersion(ctx context.Context, a *app.App, mirror string, notify func(phases.Event)) (string, error) {
+func DefaultVersion(ctx context.Context, a *app.App, mirror string, notify func(workflow.Event)) (string, error) {
 	ports := a.Ports
 	source, err := download.New(mirror, ports.Host, ports.Downloads)
 	if err != nil {
@@ -107,11 +108,11 @@ func (s *Sources) checkPorts() error {
 		return nil
 	}
 	if !s.OpenFirewall {
-		return phases.CodeUsage.Fault("--open-port has no effect without --open-firewall", nil, "add --open-firewall, or leave it out")
+		return faults.CodeUsage.Fault("--open-port has no effect without --open-firewall", nil, "add --open-firewall, or leave it out")
 	}
 	for port := range strings.SplitSeq(s.Ports, ",") {
 		if _, err := firewall.ParsePort(port); err != nil {
-			return phases.CodeUsage.Fault("--open-port is not valid", err, "for example: --open-port 4789/udp,5473/tcp")
+			return faults.CodeUsage.Fault("--open-port is not valid", err, "for example: --open-port 4789/udp,5473/tcp")
 		}
 	}
 	return nil
@@ -138,11 +139,11 @@ func (p *preparation) endsDryRun() bool { return p != nil && p.task.Unprepared()
 
 // runPrepared runs the phases of init or join. The preparation comes after the first one, claim,
 // so that a machine that is refused stays as it is.
-func runPrepared[S any](ctx context.Context, p *preparation, list []phases.Phase[S], s *S, node *app.NodeTasks, o phases.Options) error {
+func runPrepared[S any](ctx context.Context, p *preparation, list []workflow.Phase[S], s *S, node *app.NodeTasks, o workflow.Options) error {
 	if p == nil || len(o.Only) > 0 {
 		return runMarked(ctx, list, s, node, o)
 	}
-	if err := phases.Run(ctx, list[:1], s, o); err != nil {
+	if err := workflow.Run(ctx, list[:1], s, o); err != nil {
 		return err
 	}
 	if p.task.BeforePreflight {
@@ -150,8 +151,8 @@ func runPrepared[S any](ctx context.Context, p *preparation, list []phases.Phase
 			return err
 		}
 	}
-	own := []phases.Phase[prepare.Task]{prepare.Phase()}
-	if err := phases.Run(ctx, own, &p.task, phases.Options{Notify: app.Visible(own, o.Notify), Now: o.Now}); err != nil {
+	own := []workflow.Phase[prepare.Task]{prepare.Phase()}
+	if err := workflow.Run(ctx, own, &p.task, workflow.Options{Notify: app.Visible(own, o.Notify), Now: o.Now}); err != nil {
 		return err
 	}
 	if p.endsDryRun() {
@@ -163,22 +164,22 @@ func runPrepared[S any](ctx context.Context, p *preparation, list []phases.Phase
 }
 
 // runMarked runs the phases, and marks the node as unfinished until all have succeeded once.
-func runMarked[S any](ctx context.Context, list []phases.Phase[S], s *S, node *app.NodeTasks, o phases.Options) error {
+func runMarked[S any](ctx context.Context, list []workflow.Phase[S], s *S, node *app.NodeTasks, o workflow.Options) error {
 	if len(o.Only) > 0 || node.Preflight.DryRun {
-		return phases.Run(ctx, list, s, o)
+		return workflow.Run(ctx, list, s, o)
 	}
 	role := nodeinfo.ControlPlane
 	if node.Preflight.Worker {
 		role = nodeinfo.Worker
 	}
-	if err := phases.Run(ctx, unfinished.Mark(list, node.Journal.Files, role), s, o); err != nil {
+	if err := workflow.Run(ctx, unfinished.Mark(list, node.Journal.Files, role), s, o); err != nil {
 		return err
 	}
 	return unfinished.Clear(ctx, node.Journal.Files)
 }
 
 // precede makes the preparation refuse a machine that the run's preflight would refuse afterwards.
-func (p *preparation) precede(o phases.Options) {
+func (p *preparation) precede(o workflow.Options) {
 	if p != nil {
 		p.task.BeforePreflight = len(o.Only) == 0 && !slices.Contains(o.Skip, "preflight")
 	}

@@ -9,11 +9,12 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/shared/kubeletunit"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletunit"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/machine/prepare"
 )
 
 // PrepareInput is what PrepareNode needs from its caller.
@@ -36,11 +37,11 @@ type PrepareInput struct {
 }
 
 // PreparePhases is node prepare, from top to bottom.
-func PreparePhases() []phases.Phase[prepare.Task] { return prepare.Phases() }
+func PreparePhases() []workflow.Phase[prepare.Task] { return prepare.Phases() }
 
 // PrepareNode installs what this machine lacks for its role. Title gets the title of the run,
 // notify its events.
-func PrepareNode(ctx context.Context, a *app.App, in PrepareInput, title func(string), notify func(phases.Event)) (*Prepared, error) {
+func PrepareNode(ctx context.Context, a *app.App, in PrepareInput, title func(string), notify func(workflow.Event)) (*Prepared, error) {
 	list := PreparePhases()
 	o, err := app.Options(list, in.Only, in.Skip, notify, a.Now)
 	if err != nil {
@@ -54,7 +55,7 @@ func PrepareNode(ctx context.Context, a *app.App, in PrepareInput, title func(st
 	defer m.Close()
 	if cmp.Or(c.Cluster.Version, config.DefaultVersion) == config.DefaultVersion {
 		if in.ReplaceKubelet {
-			return nil, phases.CodeUsage.Fault("--replace-kubelet needs a version", nil, "name that of the cluster: --kubernetes-version")
+			return nil, faults.CodeUsage.Fault("--replace-kubelet needs a version", nil, "name that of the cluster: --kubernetes-version")
 		}
 		if installed, err := kubeletunit.Version(ctx, m.Host); err == nil && config.Installable(installed) == nil {
 			c.Cluster.Version = installed
@@ -78,7 +79,7 @@ func PrepareNode(ctx context.Context, a *app.App, in PrepareInput, title func(st
 	if len(o.Only) == 0 {
 		title("preparation of " + facts.Hostname + " (" + in.Role + "), Kubernetes " + c.Cluster.Version)
 	}
-	if err := phases.Run(ctx, list, task, o); err != nil {
+	if err := workflow.Run(ctx, list, task, o); err != nil {
 		return nil, err
 	}
 	return &Prepared{
@@ -89,9 +90,9 @@ func PrepareNode(ctx context.Context, a *app.App, in PrepareInput, title func(st
 }
 
 // task completes the configuration, and makes the task of it.
-func (in PrepareInput) task(ctx context.Context, m *app.Machine, notify func(phases.Event)) (*prepare.Task, error) {
+func (in PrepareInput) task(ctx context.Context, m *app.Machine, notify func(workflow.Event)) (*prepare.Task, error) {
 	if !slices.Contains(prepare.Roles(), prepare.Role(in.Role)) {
-		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%q is not a role", in.Role), nil,
+		return nil, faults.CodeUsage.Fault(fmt.Sprintf("%q is not a role", in.Role), nil,
 			"use --role control-plane, worker, etcd or load-balancer")
 	}
 	p, err := newPreparation(m, &in.Sources, in.Environ)
@@ -161,7 +162,7 @@ type ReleaseFiles struct {
 
 // ListReleaseFiles returns the files that a mirror must have to prepare a bare machine. An arch
 // of "" is that of this machine.
-func ListReleaseFiles(ctx context.Context, a *app.App, in PrepareInput, arch string, notify func(phases.Event)) (*ReleaseFiles, error) {
+func ListReleaseFiles(ctx context.Context, a *app.App, in PrepareInput, arch string, notify func(workflow.Event)) (*ReleaseFiles, error) {
 	label := cmp.Or(in.Config.Cluster.Version, release.DefaultLabel())
 	task, err := in.task(ctx, app.NewMachine(a.Ports, true), notify)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // answering returns an application whose API server gives this answer to the kubelet's probes.
@@ -27,15 +27,15 @@ func answering(p app.Ports, status staticpods.StatusError) *app.App {
 }
 
 func TestNewControlPlaneEndsWithItsProbes(t *testing.T) {
-	type command func(t *testing.T, status staticpods.StatusError, ignore []string, notify func(phases.Event)) error
+	type command func(t *testing.T, status staticpods.StatusError, ignore []string, notify func(workflow.Event)) error
 	commands := map[string]command{
-		"Init": func(t *testing.T, status staticpods.StatusError, ignore []string, notify func(phases.Event)) error {
+		"Init": func(t *testing.T, status staticpods.StatusError, ignore []string, notify func(workflow.Event)) error {
 			w, in := apptest.NewWorld(t), apptest.Input()
 			in.Config.Node.IgnorePreflight = ignore
 			_, err := bootstrap.Init(t.Context(), answering(w.Ports(), status), in, func(string) {}, notify)
 			return err
 		},
-		"Join": func(t *testing.T, status staticpods.StatusError, ignore []string, notify func(phases.Event)) error {
+		"Join": func(t *testing.T, status staticpods.StatusError, ignore []string, notify func(workflow.Event)) error {
 			w, in := apptest.NewJoinWorld(t), apptest.Plane()
 			in.Config.Node.IgnorePreflight = ignore
 			_, err := bootstrap.Join(t.Context(), answering(w.Ports(), status), in, func(string) {}, notify)
@@ -54,16 +54,16 @@ func TestNewControlPlaneEndsWithItsProbes(t *testing.T) {
 		for commandName, run := range commands {
 			t.Run(commandName+name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					var events []phases.Event
-					err := run(t, c.status, c.ignore, func(e phases.Event) { events = append(events, e) })
+					var events []workflow.Event
+					err := run(t, c.status, c.ignore, func(e workflow.Event) { events = append(events, e) })
 					if (err != nil) != c.fails || c.fails && !strings.Contains(err.Error(), "its probes are refused") {
 						t.Errorf("got %v", err)
 					}
-					warns := func(e phases.Event) bool { return e.Kind == phases.Warning && strings.Contains(e.Reason, "probes") }
+					warns := func(e workflow.Event) bool { return e.Kind == workflow.Warning && strings.Contains(e.Reason, "probes") }
 					if warned := slices.ContainsFunc(events, warns); warned == c.fails {
 						t.Errorf("it has warned: %t", warned)
 					}
-					if slices.ContainsFunc(events, func(e phases.Event) bool { return e.Kind == phases.Undone }) {
+					if slices.ContainsFunc(events, func(e workflow.Event) bool { return e.Kind == workflow.Undone }) {
 						t.Error("a phase was rolled back")
 					}
 				})

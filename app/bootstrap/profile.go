@@ -1,8 +1,8 @@
 package bootstrap
 
 import (
-	"github.com/hactl/hactl/internal/failover"
-	"github.com/hactl/hactl/phases/shared/profile"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/controlplane/profile"
 )
 
 // addProfile adds the settings of the profile and of fast failover to a configuration that the user gave. One that comes

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // TestProfiling: a new cluster serves no profiles, also on control planes that
@@ -72,7 +72,7 @@ func TestProfilingOfExisting(t *testing.T) {
 				if err != nil {
 					t.Fatal(app.Explain(err))
 				}
-				if end := l.Ends()["control-plane/apiserver"]; manifests && end != phases.Unchanged {
+				if end := l.Ends()["control-plane/apiserver"]; manifests && end != workflow.Unchanged {
 					t.Errorf("control-plane/apiserver: %v", end)
 				}
 				if text := string(w.Read("/etc/kubernetes/manifests/kube-apiserver.yaml")); strings.Contains(text, "profiling") {

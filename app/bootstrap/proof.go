@@ -9,21 +9,22 @@ import (
 	"github.com/hactl/hactl/app"
 	appcheck "github.com/hactl/hactl/app/check"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/ready"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/startup"
+	"github.com/hactl/hactl/internal/controlplane/flagcheck"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/controlplane/ready"
+	"github.com/hactl/hactl/phases/health/check"
+	"github.com/hactl/hactl/phases/machine/prepare"
 )
 
 // proveStart ends a whole and real run on a control plane with the kubelet's probes.
-func proveStart(ctx context.Context, m *app.Machine, t *ready.Task, node *config.Node, o phases.Options) error {
+func proveStart(ctx context.Context, m *app.Machine, t *ready.Task, node *config.Node, o workflow.Options) error {
 	if m.Files != nil || len(o.Only) > 0 {
 		return nil
 	}
-	ctx = phases.Reporting(ctx, "probes", o.Notify, m.Now)
-	if node.Ignores(startup.ProbesCheck) {
+	ctx = workflow.Reporting(ctx, "probes", o.Notify, m.Now)
+	if node.Ignores(flagcheck.ProbesCheck) {
 		t.WarnOfProbes(ctx)
 		return nil
 	}
@@ -32,12 +33,12 @@ func proveStart(ctx context.Context, m *app.Machine, t *ready.Task, node *config
 
 // checkNode proves that pods work on this node. It runs after all phases, so that its failure rolls
 // nothing back.
-func checkNode(ctx context.Context, a *app.App, c *config.Init, notify func(phases.Event)) (*check.Result, error) {
+func checkNode(ctx context.Context, a *app.App, c *config.Init, notify func(workflow.Event)) (*check.Result, error) {
 	r, err := appcheck.Check(ctx, a, appcheck.Input{OwnNode: true, Limit: min(c.Timeouts.ControlPlane, appcheck.LongestLimit)}, notify)
 	if err == nil {
 		err = r.Blaming(c.Node.Name).Err(c.Node.Name + " is part of the cluster, but pods do not work on it as they should")
 	}
-	if fault, is := errors.AsType[*phases.Fault](err); is {
+	if fault, is := errors.AsType[*faults.Fault](err); is {
 		fault.Fixes = fault.Fixes.And("then check again: hactl check", "init and join can be repeated, and then show their result")
 	}
 	return r, err
@@ -45,14 +46,14 @@ func checkNode(ctx context.Context, a *app.App, c *config.Init, notify func(phas
 
 // wantsCheck reports whether a run is a whole and real one. With skipped phases, the user completes
 // the node.
-func wantsCheck(asked bool, m *app.Machine, o phases.Options) bool {
+func wantsCheck(asked bool, m *app.Machine, o workflow.Options) bool {
 	harmless := func(path string) bool { return path == "preflight" || path == "show-join-command" }
 	return asked && m.Files == nil && len(o.Only) == 0 && !slices.ContainsFunc(o.Skip, func(p string) bool { return !harmless(p) })
 }
 
 // joinPodNetwork opens the port of the cluster's pod network, which a node learns of only after it has
 // joined, and checks the node.
-func (j *joiner) joinPodNetwork(ctx context.Context, a *app.App, p *preparation, o phases.Options, r *Joined) (err error) {
+func (j *joiner) joinPodNetwork(ctx context.Context, a *app.App, p *preparation, o workflow.Options, r *Joined) (err error) {
 	opens, checks := p != nil && p.task.OpenFirewall, wantsCheck(j.in.Check, j.Machine, o)
 	if j.Files != nil || len(o.Only) > 0 || !opens && !checks {
 		return nil
@@ -64,7 +65,7 @@ func (j *joiner) joinPodNetwork(ctx context.Context, a *app.App, p *preparation,
 	}
 	if opens && strings.Contains(network, "flannel") {
 		p.task.Flannel = true
-		if err := phases.Run(ctx, []phases.Phase[prepare.Task]{prepare.FirewallPhase()}, &p.task, phases.Options{Notify: o.Notify, Now: o.Now}); err != nil {
+		if err := workflow.Run(ctx, []workflow.Phase[prepare.Task]{prepare.FirewallPhase()}, &p.task, workflow.Options{Notify: o.Notify, Now: o.Now}); err != nil {
 			return err
 		}
 	}
@@ -80,9 +81,9 @@ type warningLog []string
 // explaining are parts of such warnings.
 var explaining = []string{" is active; ", "through the proxy", "SELinux", "nameserver", "cgroup driver cgroupfs", "cgroup driver systemd"}
 
-func (l *warningLog) record(notify func(phases.Event)) func(phases.Event) {
-	return func(e phases.Event) {
-		if e.Kind == phases.Warning && slices.ContainsFunc(explaining, func(part string) bool { return strings.Contains(e.Reason, part) }) {
+func (l *warningLog) record(notify func(workflow.Event)) func(workflow.Event) {
+	return func(e workflow.Event) {
+		if e.Kind == workflow.Warning && slices.ContainsFunc(explaining, func(part string) bool { return strings.Contains(e.Reason, part) }) {
 			*l = append(*l, e.Reason)
 		}
 		notify(e)
@@ -95,7 +96,7 @@ func (l warningLog) explain(err error) error {
 		return err
 	}
 	x := app.Explain(err)
-	if x.Code != phases.CodeTimeout {
+	if x.Code != faults.CodeTimeout {
 		return err
 	}
 	fault := x.Code.Fault(x.What, nil)
@@ -106,5 +107,5 @@ func (l warningLog) explain(err error) error {
 		fault.Fixes = fault.Fixes.And("this warning may explain it: " + warning)
 	}
 	fault.With(x.Fix...)
-	return &phases.PhaseError{Phase: x.Phase, Err: fault}
+	return &faults.PhaseError{Phase: x.Phase, Err: fault}
 }

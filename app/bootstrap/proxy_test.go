@@ -8,7 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 func TestPodsDoNotGetTheLoginOfAProxy(t *testing.T) {
@@ -17,8 +17,8 @@ func TestPodsDoNotGetTheLoginOfAProxy(t *testing.T) {
 		in := apptest.Input()
 		in.Environ = []string{"HTTPS_PROXY=http://me:hidden@proxy:3128", "all_proxy=me:hidden@proxy", "HTTP_PROXY=http://open-proxy:3128"}
 		var warnings string
-		_, _, err := w.Init(t.Context(), in, func(e phases.Event) {
-			if e.Kind == phases.Warning {
+		_, _, err := w.Init(t.Context(), in, func(e workflow.Event) {
+			if e.Kind == workflow.Warning {
 				warnings += e.Reason
 			}
 		})

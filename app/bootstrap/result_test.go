@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 func TestResult(t *testing.T) {

@@ -10,11 +10,12 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/rootless"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/controlplane/rootless"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -74,7 +75,7 @@ func TestInitRootless(t *testing.T) {
 				t.Errorf("a dry run does not list %v", want)
 			}
 		}
-		if !slices.ContainsFunc(told.Events, func(e phases.Event) bool { return e.Kind == phases.Warning }) {
+		if !slices.ContainsFunc(told.Events, func(e workflow.Event) bool { return e.Kind == workflow.Warning }) {
 			t.Error("nothing says that the gate is deprecated")
 		}
 
@@ -88,7 +89,7 @@ func TestInitRootless(t *testing.T) {
 			t.Fatal(err)
 		}
 		for path, end := range again.Ends() {
-			if end == phases.Finished && (path == "etcd/local" || path == "control-plane/apiserver") {
+			if end == workflow.Finished && (path == "etcd/local" || path == "control-plane/apiserver") {
 				t.Errorf("a second run: %s ends as %s", path, end)
 			}
 		}
@@ -106,7 +107,7 @@ func TestJoinRootless(t *testing.T) {
 		first.Must(rootlessInput())
 		w := apptest.NewJoinWorldBeside(first)
 		users(w.World, "kubeadm-etcd:x:1000:1000:::/bin/bash\n")
-		if _, _, err := w.Join(t.Context(), apptest.Plane(), nil); app.Explain(err).Code != phases.CodePreflight {
+		if _, _, err := w.Join(t.Context(), apptest.Plane(), nil); app.Explain(err).Code != faults.CodePreflight {
 			t.Errorf("with a user that a person has: %v, want a refusal of preflight", err)
 		}
 		users(w.World, "")

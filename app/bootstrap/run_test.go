@@ -9,7 +9,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // What other processes are told of a run is what was typed, by full names.
@@ -27,8 +28,8 @@ func TestCommand(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			o, err := app.Options(bootstrap.InitPhases(), c.only, nil, func(phases.Event) {}, time.Now)
-			var unknown *phases.Fault
+			o, err := app.Options(bootstrap.InitPhases(), c.only, nil, func(workflow.Event) {}, time.Now)
+			var unknown *faults.Fault
 			if errors.As(err, &unknown) != (c.want == "") {
 				t.Fatalf("%s: %v", c.reason, err)
 			}

@@ -10,12 +10,12 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/sharedsecret"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/bootstrap/sharedsecret"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
 )
 
 // share lets a whole init use the values that are derived from the shared secret.
@@ -30,7 +30,7 @@ func (in *InitInput) share(ctx context.Context, a *app.App) error {
 	secret = keptSecret(ctx, a, secret)
 	c := in.Config
 	if c.CertificateKey != "" {
-		return phases.CodeUsage.Fault("a shared secret and a certificate key cannot be used together", nil, "leave out the certificate key: it is derived from the secret")
+		return faults.CodeUsage.Fault("a shared secret and a certificate key cannot be used together", nil, "leave out the certificate key: it is derived from the secret")
 	}
 	if in.Shared.TTL == 0 {
 		in.Warnings = append(in.Warnings, app.EndlessSecret)

@@ -8,10 +8,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/defaults/unasked"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/unasked"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
 )
 
 func refuseSnapshotTimer(w *apptest.World) {

@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 const probesOverTCP = `spec:
@@ -117,8 +117,8 @@ func TestInitWarnsOfAnAuthenticationFileThatUndoesTheProfile(t *testing.T) {
 			if err != nil {
 				t.Fatal(app.Explain(err))
 			}
-			warned := slices.ContainsFunc(log.Events, func(e phases.Event) bool {
-				return e.Kind == phases.Warning && strings.Contains(e.Reason, "anonymous requests is off")
+			warned := slices.ContainsFunc(log.Events, func(e workflow.Event) bool {
+				return e.Kind == workflow.Warning && strings.Contains(e.Reason, "anonymous requests is off")
 			})
 			if warned != want {
 				t.Errorf("warned: %t, with\n%s", warned, content)

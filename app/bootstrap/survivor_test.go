@@ -16,11 +16,11 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // outliving is a datastore that does not run on the control planes.
@@ -102,7 +102,7 @@ func TestExportBringsBackAnEncryptedClusterFromItsDatastore(t *testing.T) {
 					w := apptest.NewWorld(t)
 					w.File(export.File, string(lost.Read(export.File)), 0o600)
 					_, err := certs.Import(t.Context(), &app.App{Ports: w.Ports()},
-						certs.ImportInput{From: export.File, Identities: key.Identities}, func(phases.Event) {})
+						certs.ImportInput{From: export.File, Identities: key.Identities}, func(workflow.Event) {})
 					must(err)
 					return w
 				}

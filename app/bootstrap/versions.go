@@ -9,14 +9,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/node"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/node/marknode"
 )
 
 // versionCheck is the preflight check to ignore for a version that hactl does not know.
@@ -51,7 +52,7 @@ func (j *joiner) checkVersion() error {
 	if release.TooOld(version) {
 		fix = "join with kubeadm, or upgrade the cluster to v" + release.Oldest().Minor() + " with it first"
 	}
-	return phases.CodePreflight.Fault("the cluster runs Kubernetes "+textfile.Foreign(version),
+	return faults.CodePreflight.Fault("the cluster runs Kubernetes "+textfile.Foreign(version),
 		errors.New("this hactl installs "+release.Range()), fix,
 		"or join with the files of v"+release.Nearest(version).Minor()+": --ignore-preflight-errors="+versionCheck)
 }
@@ -79,12 +80,12 @@ func (j *joiner) checkSkew(ctx context.Context, s *Joining, admin kube.API, t *p
 }
 
 // withRunningEtcd lets a phase render the etcd that the other members run.
-func withRunningEtcd(p phases.Phase[Joining]) phases.Phase[Joining] {
+func withRunningEtcd(p workflow.Phase[Joining]) workflow.Phase[Joining] {
 	observe, apply := p.Observe, p.Apply
 	if observe != nil {
-		p.Observe = func(ctx context.Context, s *Joining) (phases.State, error) {
+		p.Observe = func(ctx context.Context, s *Joining) (workflow.State, error) {
 			if err := s.chooseEtcd(ctx); err != nil {
-				return phases.Missing, err
+				return workflow.Missing, err
 			}
 			return observe(ctx, s)
 		}
@@ -110,8 +111,8 @@ func (s *Joining) rightsTask() *token.Task {
 }
 
 // socketTask uses the kubelet's own credentials.
-func (s *Joining) socketTask() *node.Task {
-	return &node.Task{API: s.Identity.API, Cluster: s.Kubelet.Cluster, Node: s.Kubelet.Node, Limit: s.Kubelet.HealthLimit, Worker: true}
+func (s *Joining) socketTask() *marknode.Task {
+	return &marknode.Task{API: s.Identity.API, Cluster: s.Kubelet.Cluster, Node: s.Kubelet.Node, Limit: s.Kubelet.HealthLimit, Worker: true}
 }
 
 // chooseNewEtcd gives a new cluster the newest patch release of its etcd. The result lets preflight fall back to

@@ -14,8 +14,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 )
 
 func initOfVersion(version string) bootstrap.InitInput {

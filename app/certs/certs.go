@@ -9,10 +9,10 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/certarchive"
 )
 
 // ExportInput is what Export needs from its caller.
@@ -30,7 +30,7 @@ type ExportInput struct {
 
 // Export writes the certificates that a control plane that joins may
 // have, as an encrypted archive or as a directory. It changes nothing else.
-func Export(ctx context.Context, a *app.App, in ExportInput, notify func(phases.Event)) (*ExportResult, error) {
+func Export(ctx context.Context, a *app.App, in ExportInput, notify func(workflow.Event)) (*ExportResult, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	n, err := completeNode(ctx, m, in.Node)
@@ -40,17 +40,17 @@ func Export(ctx context.Context, a *app.App, in ExportInput, notify func(phases.
 	cluster := n.cluster
 	if cluster == nil {
 		// No API server was made here yet: the files show what there is.
-		files, err := bundle.Read(ctx, m.Host, n.dir)
+		files, err := certarchive.Read(ctx, m.Host, n.dir)
 		if err != nil {
 			return nil, err
 		}
-		cluster = bundle.GuessCluster(files, n.dir)
+		cluster = certarchive.GuessCluster(files, n.dir)
 	}
-	t := &bundle.Export{Host: m.Host, Cluster: cluster, To: cmp.Or(in.File, in.Directory), Extra: in.Extra, Now: m.Now}
+	t := &certarchive.Export{Host: m.Host, Cluster: cluster, To: cmp.Or(in.File, in.Directory), Extra: in.Extra, Now: m.Now}
 	if in.File != "" {
 		t.Lock = &sealed.Lock{Passphrase: in.Passphrase, Recipients: in.Recipients}
 	}
-	if err := phases.Run(ctx, bundle.ExportPhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, certarchive.ExportPhases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	r := &ExportResult{File: in.File, Directory: in.Directory, ExternalCA: t.Bundle.ExternalCA, AlsoNeeded: t.Needed, Files: []string{}, etcd: etcdWord(t.Bundle.Layout)}
@@ -62,7 +62,7 @@ func Export(ctx context.Context, a *app.App, in ExportInput, notify func(phases.
 	return r, nil
 }
 
-func etcdWord(l bundle.Layout) string {
+func etcdWord(l certarchive.Layout) string {
 	if l.External {
 		return "external"
 	}
@@ -82,7 +82,7 @@ type ExportResult struct {
 	ExternalCA bool `json:"externalCA"`
 	// Hashes are to be compared on import where nothing else proves who wrote
 	// the archive.
-	Hashes []bundle.Hash `json:"hashes,omitempty"`
+	Hashes []certarchive.Hash `json:"hashes,omitempty"`
 	// AlsoNeeded are files that the settings of the control plane name and
 	// that were not taken along.
 	AlsoNeeded []string `json:"alsoNeeded,omitempty"`
@@ -129,7 +129,7 @@ func (r *ExportResult) Text(w io.Writer) error {
 }
 
 // lines writes hashes, one a line.
-func lines(p *report.Printer, list []bundle.Hash) {
+func lines(p *report.Printer, list []certarchive.Hash) {
 	for _, h := range list {
 		p.Line("  %s", h)
 	}
@@ -152,7 +152,7 @@ type ImportInput struct {
 
 // Import verifies certificates from another control-plane node and
 // installs them on this one: all of them or none.
-func Import(ctx context.Context, a *app.App, in ImportInput, notify func(phases.Event)) (*ImportResult, error) {
+func Import(ctx context.Context, a *app.App, in ImportInput, notify func(workflow.Event)) (*ImportResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl certs import")
 	if err != nil {
 		return nil, err
@@ -162,11 +162,11 @@ func Import(ctx context.Context, a *app.App, in ImportInput, notify func(phases.
 	if err != nil {
 		return nil, err
 	}
-	t := &bundle.Import{
+	t := &certarchive.Import{
 		Host: m.Host, From: in.From, Key: sealed.Key{Passphrase: in.Passphrase, Identities: in.Identities},
 		Dir: n.dir, Layout: n.layout(), Leaves: n.leaves, ExternalCA: in.ExternalCA, Pins: in.Pins, Allow: in.Allow, Now: m.Now,
 	}
-	if err := phases.Run(ctx, bundle.ImportPhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, certarchive.ImportPhases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	r := &ImportResult{
@@ -181,12 +181,12 @@ func Import(ctx context.Context, a *app.App, in ImportInput, notify func(phases.
 
 // ImportResult is what was installed.
 type ImportResult struct {
-	From  string                `json:"from"`
-	Files []bundle.ImportedFile `json:"files"`
+	From  string                     `json:"from"`
+	Files []certarchive.ImportedFile `json:"files"`
 	// ExternalCA says that the key of a CA was not among them.
 	ExternalCA bool `json:"externalCA"`
 	// Hashes are those of an archive that does not prove who wrote it.
-	Hashes []bundle.Hash `json:"hashes,omitempty"`
+	Hashes []certarchive.Hash `json:"hashes,omitempty"`
 	// DryRun says that nothing was written: "installed" is what would be.
 	DryRun bool `json:"dryRun"`
 

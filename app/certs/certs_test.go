@@ -17,9 +17,9 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/bundle"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/phases/certs/certarchive"
 )
 
 // What a node shares, and which files its API server names besides, is told
@@ -63,7 +63,7 @@ func TestCertsTravelFromTheManifests(t *testing.T) {
 			t.Errorf("verify on the node itself: %+v, %v", v, err)
 		}
 		about := func(v *VerifyResult, file string) bool {
-			return slices.ContainsFunc(v.Files, func(f bundle.Finding) bool { return f.File == file })
+			return slices.ContainsFunc(v.Files, func(f certarchive.Finding) bool { return f.File == file })
 		}
 		const kubelet = "/var/lib/kubelet/config.yaml"
 		if about(v, kubelet) {
@@ -97,12 +97,12 @@ func TestCertsOfAnotherNode(t *testing.T) {
 		node := Node{Name: "cp-2", Address: apptest.Input().Config.Local.Address.Next()}
 		before := cp2.Snapshot()
 		_, err := Import(t.Context(), &app.App{Ports: cp2.Ports()}, ImportInput{Node: node, From: "/root/copy", Allow: []string{config.KubernetesDir}}, apptest.Silent)
-		var findings bundle.Findings
-		if !errors.As(err, &findings) || app.Explain(err).Code != phases.CodeUnsafe {
+		var findings certarchive.Findings
+		if !errors.As(err, &findings) || app.Explain(err).Code != faults.CodeUnsafe {
 			t.Fatalf("import of everything: %v", err)
 		}
 		for _, want := range []string{"apiserver.crt", "apiserver.key", "etcd/server.crt", "etcd/peer.key", "front-proxy-client.crt"} {
-			if !slices.ContainsFunc(findings, func(f bundle.Finding) bool { return f.File == want && f.State == bundle.Unwanted }) {
+			if !slices.ContainsFunc(findings, func(f certarchive.Finding) bool { return f.File == want && f.State == certarchive.Unwanted }) {
 				t.Errorf("the list lacks %s:\n%v", want, findings)
 			}
 		}
@@ -114,19 +114,19 @@ func TestCertsOfAnotherNode(t *testing.T) {
 
 func TestCertsResults(t *testing.T) {
 	files := []string{"ca.crt", "ca.key"}
-	imported := ImportResult{From: "/root/hactl-certs.age", Files: []bundle.ImportedFile{{Path: "/etc/kubernetes/pki/ca.crt", State: "unchanged"}, {Path: "/etc/kubernetes/pki/ca.key", State: "installed"}}, etcd: "stacked"}
+	imported := ImportResult{From: "/root/hactl-certs.age", Files: []certarchive.ImportedFile{{Path: "/etc/kubernetes/pki/ca.crt", State: "unchanged"}, {Path: "/etc/kubernetes/pki/ca.key", State: "installed"}}, etcd: "stacked"}
 	dry := imported
 	dry.DryRun, dry.ExternalCA = true, true
 	unproven := dry
-	unproven.Hashes = []bundle.Hash{{SHA256: "0123", Path: "/etc/kubernetes/pki/sa.pub"}}
+	unproven.Hashes = []certarchive.Hash{{SHA256: "0123", Path: "/etc/kubernetes/pki/sa.pub"}}
 	address, end := netip.MustParseAddr("10.0.0.11"), time.Date(2027, 11, 21, 4, 0, 0, 0, time.UTC)
 	good := VerifyResult{
 		Directory: "/etc/kubernetes/pki", Node: "cp-1", Address: &address, Etcd: "stacked", Good: true,
-		Files: bundle.Findings{{File: "ca.crt", State: bundle.Good, Expires: &end}, {File: "ca.key", State: bundle.Good}},
+		Files: certarchive.Findings{{File: "ca.crt", State: certarchive.Good, Expires: &end}, {File: "ca.key", State: certarchive.Good}},
 	}
 	bad := good
 	bad.Good, bad.Address = false, nil
-	bad.Files = append(slices.Clone(good.Files), bundle.Finding{File: "apiserver.crt", State: bundle.Unwanted, Problem: true, Why: "each node makes its own", Fix: "rm /etc/kubernetes/pki/apiserver.crt"})
+	bad.Files = append(slices.Clone(good.Files), certarchive.Finding{File: "apiserver.crt", State: certarchive.Unwanted, Problem: true, Why: "each node makes its own", Fix: "rm /etc/kubernetes/pki/apiserver.crt"})
 	var all strings.Builder
 	for _, c := range []struct {
 		name, reason string

@@ -12,19 +12,19 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/contact"
-	"github.com/hactl/hactl/phases/shared/keypair"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/certs/keypair"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/wait"
 )
 
 // clocks compares this node's clock with those of the other control planes. It works while the
 // clock is so wrong that no certificate seems to be valid.
 type clocks struct {
 	machine *app.Machine
-	show    func(ctx context.Context, address string) (*contact.Contact, error)
+	show    func(ctx context.Context, address string) (*apiprobe.Contact, error)
 	ca      keypair.Files
 	own     string // the address of this node's API server
 	voters  func(context.Context) (all, answering []etcd.Member, err error)
@@ -66,7 +66,7 @@ func (c clocks) ahead(ctx context.Context) (by time.Duration, server string) {
 
 // another returns the answer of an API server at address other than self, or nil. A load balancer
 // may choose this node, so it is asked several times.
-func (c clocks) another(ctx context.Context, address string, self *contact.Contact) *contact.Contact {
+func (c clocks) another(ctx context.Context, address string, self *apiprobe.Contact) *apiprobe.Contact {
 	const tries = 10
 	for range tries {
 		got, err := c.show(ctx, address)

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // With a clock that is years ahead, the first control plane gets no list of members from etcd,
@@ -44,7 +44,7 @@ func TestClockOfFirstControlPlane(t *testing.T) {
 					return dial(ctx, network, address)
 				}
 
-				_, err := Renew(t.Context(), a, RenewInput{}, func(phases.Event) {})
+				_, err := Renew(t.Context(), a, RenewInput{}, func(workflow.Event) {})
 
 				if err == nil || !strings.Contains(err.Error(), "ahead of that of the control plane at "+c.want) {
 					t.Errorf("got %v, want a refusal because of the clock at %s", err, c.want)

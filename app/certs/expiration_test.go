@@ -17,8 +17,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/certs"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/expiry"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/certs/expiry"
 )
 
 // issued writes a certificate of the cluster's CA, with its key, to file.
@@ -94,7 +94,7 @@ func TestCertsExpiration(t *testing.T) {
 						t.Errorf("%s: finding %d: %q, fix %q", c.reason, i, f.What, f.Fix.Texts())
 					}
 				}
-				if len(r.Findings) != len(c.want) || len(r.Ending) != c.ending || (r.Code() == phases.CodeFailed) != (c.ending > 0) {
+				if len(r.Findings) != len(c.want) || len(r.Ending) != c.ending || (r.Code() == faults.CodeFailed) != (c.ending > 0) {
 					t.Errorf("%s: %d findings, want %d; %d end %q, want %d; code %d", c.reason, len(r.Findings), len(c.want), len(r.Ending), r.Ending, c.ending, r.Code())
 				}
 				listed(t, r)

@@ -9,10 +9,11 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
 )
 
 // UserInput is what UserKubeconfig needs from its caller.
@@ -30,9 +31,9 @@ type UserInput struct {
 }
 
 // UserKubeconfig makes a kubeconfig for a further user. It changes nothing.
-func UserKubeconfig(ctx context.Context, a *app.App, in UserInput, notify func(phases.Event)) (config.Secret, error) {
+func UserKubeconfig(ctx context.Context, a *app.App, in UserInput, notify func(workflow.Event)) (config.Secret, error) {
 	if in.Validity <= 0 {
-		return "", phases.CodeUsage.Fault(fmt.Sprintf("--validity-period: %s is not longer than zero", in.Validity), nil,
+		return "", faults.CodeUsage.Fault(fmt.Sprintf("--validity-period: %s is not longer than zero", in.Validity), nil,
 			"write it as 8760h, which is a year")
 	}
 	m := app.NewMachine(a.Ports, false)
@@ -54,7 +55,7 @@ func UserKubeconfig(ctx context.Context, a *app.App, in UserInput, notify func(p
 		return "", err
 	}
 	for _, w := range in.warnings(m.Now(), until) {
-		notify(phases.Event{Phase: "kubeconfig", Kind: phases.Warning, At: m.Now(), Reason: w})
+		notify(workflow.Event{Phase: "kubeconfig", Kind: workflow.Warning, At: m.Now(), Reason: w})
 	}
 	return config.Secret(data), nil
 }
@@ -82,7 +83,7 @@ func (in *UserInput) warnings(now, until time.Time) []string {
 }
 
 // clusterOf returns the cluster's configuration and the endpoint of users.
-func clusterOf(ctx context.Context, m *app.Machine, in UserInput, notify func(phases.Event)) (*config.Cluster, config.HostPort, error) {
+func clusterOf(ctx context.Context, m *app.Machine, in UserInput, notify func(workflow.Event)) (*config.Cluster, config.HostPort, error) {
 	if in.Config != nil {
 		if err := m.CompleteOffline(ctx, in.Config); err != nil {
 			return nil, config.HostPort{}, err
@@ -110,10 +111,10 @@ func clusterOf(ctx context.Context, m *app.Machine, in UserInput, notify func(ph
 
 // orConfig adds the fix that needs no cluster.
 func orConfig(err error) error {
-	var fault *phases.Fault
+	var fault *faults.Fault
 	if !errors.As(err, &fault) {
 		return err
 	}
 	fixes := fault.Fixes.InWords().And("or give the configuration, which needs no cluster: --config FILE")
-	return &phases.Fault{What: fault.What, Why: fault.Why, Fixes: fixes, Exit: fault.Exit}
+	return &faults.Fault{What: fault.What, Why: fault.Why, Fixes: fixes, Exit: fault.Exit}
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 func TestUserKubeconfig(t *testing.T) {
@@ -20,7 +21,7 @@ func TestUserKubeconfig(t *testing.T) {
 		in       UserInput
 		change   func(*testing.T, *apptest.World)
 		server   string // "": refused
-		code     phases.Code
+		code     faults.Code
 		warnings int
 	}{
 		"Cluster": {reason: "the cluster tells its endpoint", in: UserInput{Validity: time.Hour}, server: "https://lb.example.com:6443"},
@@ -29,11 +30,11 @@ func TestUserKubeconfig(t *testing.T) {
 		"Token":   {reason: "groups are the token's", in: UserInput{Validity: time.Hour, Token: "secret", Organizations: []string{"x"}}, server: "https://lb.example.com:6443", warnings: 1},
 		"Masters": {reason: "nobody can take it back", in: UserInput{Validity: 2 * certs.DefaultValidity, Organizations: []string{"system:masters"}}, server: "https://lb.example.com:6443", warnings: 2},
 		"Long":    {reason: "it ends with the CA", in: UserInput{Validity: 2 * certs.DefaultCAValidity}, server: "https://lb.example.com:6443", warnings: 1},
-		"Zero":    {reason: "it would be of no use", in: UserInput{}, code: phases.CodeUsage},
+		"Zero":    {reason: "it would be of no use", in: UserInput{}, code: faults.CodeUsage},
 		"Down": {reason: "the cluster cannot tell its endpoint", in: UserInput{Validity: time.Hour}, change: func(_ *testing.T, w *apptest.World) {
 			w.API.HandleRaw("/readyz", func() ([]byte, error) { return nil, &kube.KubeconfigError{Paths: []string{"/x"}} })
-		}, code: phases.CodeUsage},
-		"NoCA": {reason: "this is no control plane", in: UserInput{Validity: time.Hour}, change: func(_ *testing.T, w *apptest.World) { w.Gone("/etc/kubernetes/pki/ca.crt") }, code: phases.CodeFailed},
+		}, code: faults.CodeUsage},
+		"NoCA": {reason: "this is no control plane", in: UserInput{Validity: time.Hour}, change: func(_ *testing.T, w *apptest.World) { w.Gone("/etc/kubernetes/pki/ca.crt") }, code: faults.CodeFailed},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +44,7 @@ func TestUserKubeconfig(t *testing.T) {
 				}
 				c.in.Access, c.in.Name = apptest.Access(), "jane"
 				var warnings []string
-				got, err := UserKubeconfig(t.Context(), &app.App{Ports: w.Ports()}, c.in, func(e phases.Event) { warnings = append(warnings, e.Reason) })
+				got, err := UserKubeconfig(t.Context(), &app.App{Ports: w.Ports()}, c.in, func(e workflow.Event) { warnings = append(warnings, e.Reason) })
 				if c.server == "" {
 					if x := app.Explain(err); err == nil || x.Code != c.code || len(x.Fix) == 0 {
 						t.Errorf("%s: %v", c.reason, x)

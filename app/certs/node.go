@@ -8,11 +8,11 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/shared/keypair"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/certs/keypair"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -98,10 +98,10 @@ func configuredNode(ctx context.Context, m *app.Machine, in Node) (knownNode, er
 }
 
 // layout is nil where only the files are known.
-func (n knownNode) layout() *bundle.Layout {
+func (n knownNode) layout() *certarchive.Layout {
 	if n.cluster == nil {
 		return nil
 	}
-	l := bundle.NewLayout(n.cluster)
+	l := certarchive.NewLayout(n.cluster)
 	return &l
 }

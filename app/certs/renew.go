@@ -12,25 +12,25 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/certs/keypair"
+	"github.com/hactl/hactl/internal/certs/usercopy"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/certs/renewal"
+	"github.com/hactl/hactl/phases/controlplane/ready"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/ready"
-	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/shared/contact"
-	"github.com/hactl/hactl/phases/shared/keypair"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
 // RenewInput is what Renew needs from its caller.
@@ -78,17 +78,17 @@ func RenewableItems() []string {
 }
 
 // RenewPhases is certs renew, from top to bottom.
-func RenewPhases() []phases.Phase[renewing] {
+func RenewPhases() []workflow.Phase[renewing] {
 	part := func(r *renewing) *renewal.Task { return &r.Renewal }
-	var list []phases.Phase[renewing]
+	var list []workflow.Phase[renewing]
 	for _, p := range append(renewal.Phases(RenewableItems()), renewal.RestartPhases()...) {
-		list = append(list, phases.Lift(p, part))
+		list = append(list, workflow.Lift(p, part))
 	}
-	wait := phases.Lift(ready.Phase(), func(r *renewing) *ready.Task { return &r.ready })
+	wait := workflow.Lift(ready.Phase(), func(r *renewing) *ready.Task { return &r.ready })
 	wait.Skip = func(r *renewing) string { return r.Renewal.Down() }
-	list = append(list, wait, phases.Lift(renewal.MountsPhase(), part))
+	list = append(list, wait, workflow.Lift(renewal.MountsPhase(), part))
 	for _, p := range renewal.FinishPhases() {
-		list = append(list, phases.Lift(p, part))
+		list = append(list, workflow.Lift(p, part))
 	}
 	return list
 }
@@ -124,7 +124,7 @@ func renewalItems(p *pki.Task, k *kubeconfig.Task) []renewal.Item {
 }
 
 // Renew renews certificates of this node. It needs no other machine.
-func Renew(ctx context.Context, a *app.App, in RenewInput, notify func(phases.Event)) (*RenewResult, error) {
+func Renew(ctx context.Context, a *app.App, in RenewInput, notify func(workflow.Event)) (*RenewResult, error) {
 	command := "hactl certs renew"
 	if in.Scheduled {
 		command = app.RenewalCommand
@@ -138,18 +138,18 @@ func Renew(ctx context.Context, a *app.App, in RenewInput, notify func(phases.Ev
 	if err != nil {
 		return nil, err
 	}
-	notify(phases.Event{Phase: "config", Kind: phases.Progress, At: m.Now(), Reason: "settings: " + source})
+	notify(workflow.Event{Phase: "config", Kind: workflow.Progress, At: m.Now(), Reason: "settings: " + source})
 	if in.Requests != "" {
-		if err := phases.Run(ctx, renewal.RequestPhases(), &s.Renewal, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+		if err := workflow.Run(ctx, renewal.RequestPhases(), &s.Renewal, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 			return nil, err
 		}
 		return &RenewResult{Settings: source, Requests: s.Renewal.Requested(), DryRun: m.Report()}, nil
 	}
 	list := RenewPhases()
-	if err := phases.Run(ctx, list, s, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, s, workflow.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
-	s.ready.WarnOfProbes(phases.Reporting(ctx, "probes", notify, m.Now))
+	s.ready.WarnOfProbes(workflow.Reporting(ctx, "probes", notify, m.Now))
 	outcome := s.Renewal.Outcome()
 	r := &RenewResult{
 		Settings: source, Items: s.Renewal.Report(ctx), Restarted: outcome.Restarted, Served: outcome.Served,
@@ -184,7 +184,7 @@ func NewRenewal(ctx context.Context, m *app.Machine, in RenewInput) (*renewing, 
 	known := c != nil
 	if c == nil {
 		if in.Exact {
-			return nil, "", phases.CodeUsage.Fault("--exact needs the configuration, and the cluster does not answer", nil, "name the file: --config FILE")
+			return nil, "", faults.CodeUsage.Fault("--exact needs the configuration, and the cluster does not answer", nil, "name the file: --config FILE")
 		}
 		c = config.NewInit()
 	}
@@ -250,12 +250,12 @@ func locateKubelet(ctx context.Context, files host.Files, t *renewal.Task) {
 // renewalPlane completes the tasks with the control plane that runs here.
 func renewalPlane(ctx context.Context, m *app.Machine, s *renewing, plane *config.Cluster, own string) error {
 	t := &s.Renewal
-	show := func(ctx context.Context, address string) (*contact.Contact, error) {
+	show := func(ctx context.Context, address string) (*apiprobe.Contact, error) {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {
 			return nil, err
 		}
-		return contact.Reach(ctx, m.DialTCP, address, host)
+		return apiprobe.Reach(ctx, m.DialTCP, address, host)
 	}
 	r := &t.Running
 	if own != "" && m.Files == nil { // an etcd host has nothing to restart, and perhaps no runtime
@@ -374,7 +374,7 @@ func recordedKeys(m *app.Machine, source string) (certs.Algorithm, time.Duration
 }
 
 // Restore puts back the certificates of a backup, by default the newest one.
-func Restore(ctx context.Context, a *app.App, in RenewInput, dir string, notify func(phases.Event)) (*RenewResult, error) {
+func Restore(ctx context.Context, a *app.App, in RenewInput, dir string, notify func(workflow.Event)) (*RenewResult, error) {
 	if dir == "" {
 		t := &renewal.Task{Host: a.Host, Backups: renewalBackups}
 		var err error
@@ -382,8 +382,8 @@ func Restore(ctx context.Context, a *app.App, in RenewInput, dir string, notify 
 			return nil, err
 		}
 		if dir == "" {
-			return nil, phases.CodeFailed.Fault("there is no backup in "+renewalBackups, nil).With(
-				nodeinfo.Here.Run("name the directory", "hactl certs restore DIRECTORY"))
+			return nil, faults.CodeFailed.Fault("there is no backup in "+renewalBackups, nil).With(
+				faults.Here.Run("name the directory", "hactl certs restore DIRECTORY"))
 		}
 	}
 	in.Restore = dir

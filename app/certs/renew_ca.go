@@ -9,15 +9,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/authority"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/rotation"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/renewca"
 )
 
 // CAInput is what RenewCA needs from its caller.
@@ -30,14 +30,14 @@ type CAInput struct {
 }
 
 // Authorities are the CAs that RenewCA knows, with their titles.
-func Authorities() []authority.Item { return authority.Items }
+func Authorities() []renewca.Item { return renewca.Items }
 
 // RenewCAPhases is the renewal of a CA, from top to bottom.
-func RenewCAPhases() []phases.Phase[authority.Task] { return authority.Phases() }
+func RenewCAPhases() []workflow.Phase[renewca.Task] { return renewca.Phases() }
 
 // RenewCA gives a CA a new certificate for the same key on this node, or takes the one
 // that another node has made.
-func RenewCA(ctx context.Context, a *app.App, in CAInput, title func(string), notify func(phases.Event)) (*RenewedCA, error) {
+func RenewCA(ctx context.Context, a *app.App, in CAInput, title func(string), notify func(workflow.Event)) (*RenewedCA, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl certs renew "+in.Item)
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func RenewCA(ctx context.Context, a *app.App, in CAInput, title func(string), no
 		}
 	}
 	title("renewal of " + t.Title)
-	if err := phases.Run(ctx, authority.Phases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, renewca.Phases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	r := &RenewedCA{
@@ -67,10 +67,10 @@ func RenewCA(ctx context.Context, a *app.App, in CAInput, title func(string), no
 
 // authorityTask makes the task. A worker takes the certificate with the rights of its
 // kubelet.
-func authorityTask(ctx context.Context, m *app.Machine, in CAInput) (*authority.Task, error) {
-	i := slices.IndexFunc(authority.Items, func(it authority.Item) bool { return it.Name == in.Item })
-	t := &authority.Task{
-		Item: authority.Items[i], Host: m.Host, CertDir: config.DefaultCertsDir, Dir: config.KubernetesDir,
+func authorityTask(ctx context.Context, m *app.Machine, in CAInput) (*renewca.Task, error) {
+	i := slices.IndexFunc(renewca.Items, func(it renewca.Item) bool { return it.Name == in.Item })
+	t := &renewca.Task{
+		Item: renewca.Items[i], Host: m.Host, CertDir: config.DefaultCertsDir, Dir: config.KubernetesDir,
 		Limit: app.RemovalAPILimit, Now: m.Now,
 	}
 	own, files := staticpods.ServerURL(ctx, m.Host), app.AdminKubeconfigs
@@ -120,7 +120,7 @@ func answering(ctx context.Context, m *app.Machine, own string, files []string) 
 }
 
 // othersToRenew lists the other nodes that need the certificate.
-func othersToRenew(ctx context.Context, m *app.Machine, t *authority.Task) ([]string, error) {
+func othersToRenew(ctx context.Context, m *app.Machine, t *renewca.Task) ([]string, error) {
 	if t.API == nil || t.Restart == nil {
 		return nil, nil
 	}

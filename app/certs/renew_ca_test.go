@@ -10,10 +10,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/rotation"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // TestRenewExpiredCAs: when the CAs have expired, the kubelet has given up, because its own
@@ -32,7 +32,7 @@ func TestRenewExpiredCAs(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.Up.Store(false)
 		for _, ca := range Authorities() {
-			r, err := RenewCA(t.Context(), w.app(), CAInput{Item: ca.Name}, func(string) {}, func(phases.Event) {})
+			r, err := RenewCA(t.Context(), w.app(), CAInput{Item: ca.Name}, func(string) {}, func(workflow.Event) {})
 			if err != nil {
 				t.Fatalf("%s: %s", ca.Name, app.Explain(err))
 			}
@@ -63,7 +63,7 @@ func TestRenewCADuringRotation(t *testing.T) {
 			t.Fatal(err)
 		}
 		a := &app.App{Ports: apptest.Busy(w.app().Ports)}
-		_, err := RenewCA(t.Context(), a, CAInput{Item: "ca"}, func(string) {}, func(phases.Event) {})
+		_, err := RenewCA(t.Context(), a, CAInput{Item: "ca"}, func(string) {}, func(workflow.Event) {})
 		if err == nil || !strings.Contains(err.Error(), "the renewal of a CA must wait") {
 			t.Errorf("want a refusal, got %v", err)
 		}

@@ -3,10 +3,10 @@ package certs
 import (
 	"context"
 
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/certs/renewal"
 )
 
 // staleReaders returns a warning if the control plane may still use the old certificates.

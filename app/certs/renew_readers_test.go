@@ -14,18 +14,18 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // renewAll returns the warnings and the result of a renewal as text.
 func renewAll(t *testing.T, a *app.App) string {
 	t.Helper()
 	var said strings.Builder
-	r, err := Renew(t.Context(), a, RenewInput{}, func(e phases.Event) {
-		if e.Kind == phases.Warning {
+	r, err := Renew(t.Context(), a, RenewInput{}, func(e workflow.Event) {
+		if e.Kind == workflow.Warning {
 			said.WriteString(e.Reason + "\n")
 		}
 	})

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/certs/renewal"
 )
 
 // RenewResult is what was renewed.

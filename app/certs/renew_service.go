@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/certs"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/shared/etcdservice"
-	"github.com/hactl/hactl/phases/shared/keypair"
+	"github.com/hactl/hactl/internal/certs/keypair"
+	"github.com/hactl/hactl/internal/etcd/etcdservice"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/certs/renewal"
 )
 
 // locateEtcdService points etcd's items to the files of a service on this control plane, if there is

@@ -17,10 +17,11 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/renewal"
 )
 
 // renewWorld is a machine after init, whose servers show the certificates on its disk.
@@ -40,7 +41,7 @@ func newRenewWorld(t *testing.T) *renewWorld {
 }
 
 func (w *renewWorld) renew(in RenewInput) (*RenewResult, error) {
-	return Renew(w.T.Context(), w.app(), in, func(phases.Event) {})
+	return Renew(w.T.Context(), w.app(), in, func(workflow.Event) {})
 }
 
 func (w *renewWorld) app() *app.App { return w.Renewal(w.ahead) }
@@ -186,7 +187,7 @@ func TestRestoreInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newRenewWorld(t)
 		restore := func() error {
-			_, err := Restore(t.Context(), w.app(), RenewInput{}, "", func(phases.Event) {})
+			_, err := Restore(t.Context(), w.app(), RenewInput{}, "", func(workflow.Event) {})
 			return err
 		}
 		for n, failed := int64(1), true; failed && n < 200; n++ {
@@ -331,7 +332,7 @@ func TestRenewFromTheFuture(t *testing.T) {
 			t.Fatal(app.Explain(err))
 		}
 		w.ahead = 0
-		var fault *phases.Fault
+		var fault *faults.Fault
 		if _, err := w.renew(RenewInput{}); !errors.As(err, &fault) ||
 			!strings.Contains(strings.Join(fault.Fixes.Texts(), " "), "hactl certs restore") {
 			t.Errorf("no other machine confirms the time: %v", err)
@@ -391,7 +392,7 @@ func TestRenewRefused(t *testing.T) {
 				c.change(w)
 				before := w.Snapshot()
 				_, err := w.renew(c.in)
-				var fault *phases.Fault
+				var fault *faults.Fault
 				if !errors.As(err, &fault) || !strings.Contains(err.Error()+strings.Join(fault.Fixes.Texts(), " "), c.text) {
 					t.Fatalf("%s: got %v", c.reason, err)
 				}

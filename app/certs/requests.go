@@ -7,10 +7,10 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
 )
 
 // RequestsInput is what SigningRequests needs from its caller.
@@ -27,16 +27,16 @@ type requests struct {
 	kubeconfig kubeconfig.Task
 }
 
-func requestPhases() []phases.Phase[requests] {
-	return []phases.Phase[requests]{
-		phases.Lift(pki.RequestPhase(), func(r *requests) *pki.Task { return &r.pki }),
-		phases.Lift(kubeconfig.RequestPhase(), func(r *requests) *kubeconfig.Task { return &r.kubeconfig }),
+func requestPhases() []workflow.Phase[requests] {
+	return []workflow.Phase[requests]{
+		workflow.Lift(pki.RequestPhase(), func(r *requests) *pki.Task { return &r.pki }),
+		workflow.Lift(kubeconfig.RequestPhase(), func(r *requests) *kubeconfig.Task { return &r.kubeconfig }),
 	}
 }
 
 // SigningRequests makes, for an external CA, the private keys of this node
 // and a signing request for each. Keys that exist are kept.
-func SigningRequests(ctx context.Context, a *app.App, in RequestsInput, notify func(phases.Event)) (*RequestsResult, error) {
+func SigningRequests(ctx context.Context, a *app.App, in RequestsInput, notify func(workflow.Event)) (*RequestsResult, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	if err := m.CompleteOffline(ctx, in.Config); err != nil {
@@ -46,7 +46,7 @@ func SigningRequests(ctx context.Context, a *app.App, in RequestsInput, notify f
 	r.pki, r.kubeconfig = m.CertificateTasks(ctx, in.Config, pki.KeyFiles, kubeconfig.Files)
 	defer r.pki.Keys.Close()
 	r.kubeconfig.Dir = in.KubeconfigDir
-	if err := phases.Run(ctx, requestPhases(), r, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, requestPhases(), r, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &RequestsResult{Requests: slices.Concat(pki.Requests(&r.pki), kubeconfig.Requests(&r.kubeconfig))}, nil

@@ -7,8 +7,9 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/rotateca"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/rotateca"
 )
 
 // RotateInput is what RotateCA needs from its caller.
@@ -36,7 +37,7 @@ func RotatableKeys() (names []string) {
 
 // RotateCA takes this host to the stage of the cluster's CA rotation. On a control plane, it also
 // begins a rotation and moves it on.
-func RotateCA(ctx context.Context, a *app.App, in RotateInput, notify func(phases.Event)) (*rotateca.Result, error) {
+func RotateCA(ctx context.Context, a *app.App, in RotateInput, notify func(workflow.Event)) (*rotateca.Result, error) {
 	request, err := in.request()
 	if err != nil {
 		return nil, err
@@ -54,9 +55,9 @@ func RotateCA(ctx context.Context, a *app.App, in RotateInput, notify func(phase
 		return nil, err
 	}
 	if in.Status {
-		return rotateca.Status(phases.Reporting(ctx, "connect", notify, m.Now), t)
+		return rotateca.Status(workflow.Reporting(ctx, "connect", notify, m.Now), t)
 	}
-	return rotateca.Run(ctx, t, phases.Options{Notify: notify, Now: m.Now})
+	return rotateca.Run(ctx, t, workflow.Options{Notify: notify, Now: m.Now})
 }
 
 // Validate returns a usage fault if a key is unknown, or options contradict each other.
@@ -67,7 +68,7 @@ func (in RotateInput) Validate() error {
 
 func (in RotateInput) request() (rotateca.Request, error) {
 	r := rotateca.Request{From: in.From, Secret: in.Secret, Force: in.Force}
-	usage := func(what, fix string) (rotateca.Request, error) { return r, phases.CodeUsage.Fault(what, nil, fix) }
+	usage := func(what, fix string) (rotateca.Request, error) { return r, faults.CodeUsage.Fault(what, nil, fix) }
 	for _, name := range in.Keys {
 		if name != "all" && !slices.Contains(RotatableKeys(), name) { // it is not shown: it may be the secret
 			return usage("an argument is not the name of a key", "use all, or some of: "+strings.Join(RotatableKeys(), " "))

@@ -9,20 +9,20 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/renewal"
+	"github.com/hactl/hactl/phases/certs/rotateca"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/rotateca"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
+	"github.com/hactl/hactl/phases/node/identity"
 )
 
 // rotating completes the task of a rotation for the role of this host.
@@ -132,7 +132,7 @@ func (x rotating) etcdHost(ctx context.Context) error {
 	}
 	member.Address, err = netip.ParseAddr(etcd.HostOf(flags("initial-advertise-peer-urls")))
 	if err != nil || !flags.Is(t.Name, member.PeerURL()) {
-		return phases.CodeUnsafe.Fault("a CA rotation needs an etcd member whose peer URL is https://ADDRESS:2380", err, withoutEtcd)
+		return faults.CodeUnsafe.Fault("a CA rotation needs an etcd member whose peer URL is https://ADDRESS:2380", err, withoutEtcd)
 	}
 	if member.Timeouts.Default(); unit != "" {
 		member.Runtime = etcdhost.Systemd
@@ -162,7 +162,7 @@ func (x rotating) findMember(ctx context.Context) (flags membership.Flags, unit 
 		if x.follows {
 			fixes = append(fixes, withoutEtcd)
 		}
-		return nil, "", phases.CodeUsage.Fault("this machine is neither a node nor an etcd host that hactl knows", err, fixes...)
+		return nil, "", faults.CodeUsage.Fault("this machine is neither a node nor an etcd host that hactl knows", err, fixes...)
 	}
 	socket, err := x.m.RuntimeSocket(ctx)
 	if err == nil {
@@ -181,7 +181,7 @@ func (x rotating) mayPause(ctx context.Context, member *etcdhost.Task) error {
 	defer func() { _ = hangUp() }()
 	r, err := etcd.ConfirmHealth(ctx, c)
 	if what, fixes := membership.AskPause(ctx, c, r, "restarts"); err == nil && what != "" && !x.allowOutage {
-		return phases.CodeUnsafe.Fault(what, nil, append(fixes, "to accept an outage of some seconds: --allow-outage")...)
+		return faults.CodeUnsafe.Fault(what, nil, append(fixes, "to accept an outage of some seconds: --allow-outage")...)
 	}
 	return err
 }

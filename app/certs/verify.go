@@ -14,9 +14,9 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/certs/certarchive"
 )
 
 // VerifyInput is what Verify needs from its caller.
@@ -36,15 +36,15 @@ func Verify(ctx context.Context, a *app.App, in VerifyInput) (*VerifyResult, err
 		return nil, err
 	}
 	dir := cmp.Or(in.Dir, n.dir)
-	files, err := bundle.Read(ctx, m.Host, dir)
+	files, err := certarchive.Read(ctx, m.Host, dir)
 	if err != nil {
 		return nil, err
 	}
-	l := bundle.Guess(files, n.dir)
+	l := certarchive.Guess(files, n.dir)
 	if known := n.layout(); known != nil {
 		l = *known
 	}
-	j := bundle.Judge{Layout: l, Dir: dir, Leaves: n.leaves, ExternalCA: in.ExternalCA, Pins: in.Pins, Now: m.Now()}
+	j := certarchive.Judge{Layout: l, Dir: dir, Leaves: n.leaves, ExternalCA: in.ExternalCA, Pins: in.Pins, Now: m.Now()}
 	r := &VerifyResult{Directory: dir, Node: n.name, Etcd: etcdWord(l), Files: j.Files(files)}
 	if in.Dir == "" {
 		readable, err := readable(ctx, m)
@@ -62,7 +62,7 @@ func Verify(ctx context.Context, a *app.App, in VerifyInput) (*VerifyResult, err
 
 // readable returns a finding for each of the kubelet's files on this node that
 // other users may read. Earlier versions and kubeadm write them so.
-func readable(ctx context.Context, m *app.Machine) (list bundle.Findings, err error) {
+func readable(ctx context.Context, m *app.Machine) (list certarchive.Findings, err error) {
 	for _, name := range []string{"config.yaml", "kubeadm-flags.env"} {
 		file := path.Join(config.KubeletDir, name)
 		info, err := m.Host.Stat(ctx, file)
@@ -71,8 +71,8 @@ func readable(ctx context.Context, m *app.Machine) (list bundle.Findings, err er
 		case err != nil:
 			return nil, fmt.Errorf("inspect %s: %w", file, err)
 		default:
-			list = append(list, bundle.Finding{
-				File: file, State: bundle.Doubtful, Fix: "chmod 600 " + file,
+			list = append(list, certarchive.Finding{
+				File: file, State: certarchive.Doubtful, Fix: "chmod 600 " + file,
 				Why: fmt.Sprintf("its mode is %04o; the CIS benchmark (4.1.9) wants 0600: chmod 600 %s", mode, file),
 			})
 		}
@@ -89,12 +89,12 @@ type VerifyResult struct {
 	// Etcd is "stacked" or "external".
 	Etcd string `json:"etcd"`
 	// Good says that no file is a problem.
-	Good  bool            `json:"good"`
-	Files bundle.Findings `json:"files"`
+	Good  bool                 `json:"good"`
+	Files certarchive.Findings `json:"files"`
 }
 
 // Code is the exit code that goes with the result.
-func (r *VerifyResult) Code() phases.Code { return app.FailedUnless(r.Good) }
+func (r *VerifyResult) Code() faults.Code { return app.FailedUnless(r.Good) }
 
 // Text writes the result for people.
 func (r *VerifyResult) Text(w io.Writer) error {

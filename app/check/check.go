@@ -15,17 +15,18 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/network"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/reach"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/network"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/health/check"
+	"github.com/hactl/hactl/phases/machine/trynetwork"
 )
 
 // Input is what the use cases need from their caller. See check.Task for the fields of the same name.
@@ -45,16 +46,16 @@ const LongestLimit = time.Hour
 
 func (in Input) validate() error {
 	if in.Limit < time.Second || in.Limit > LongestLimit {
-		return phases.CodeUsage.Fault("--timeout must be between 1s and 1h, not "+in.Limit.String(), nil, "for example: --timeout 1m")
+		return faults.CodeUsage.Fault("--timeout must be between 1s and 1h, not "+in.Limit.String(), nil, "for example: --timeout 1m")
 	}
 	if in.Namespace != "" && len(validation.IsDNS1123Label(in.Namespace)) > 0 {
-		return phases.CodeUsage.Fault(fmt.Sprintf("%q is not the name of a namespace", in.Namespace), nil, "list them: kubectl get namespaces")
+		return faults.CodeUsage.Fault(fmt.Sprintf("%q is not the name of a namespace", in.Namespace), nil, "list them: kubectl get namespaces")
 	}
 	return nil
 }
 
 // Check proves the cluster from this machine. On a worker, it can check only that node.
-func Check(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*check.Result, error) {
+func Check(ctx context.Context, a *app.App, in Input, notify func(workflow.Event)) (*check.Result, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	t, err := in.task(ctx, m)
@@ -62,13 +63,13 @@ func Check(ctx context.Context, a *app.App, in Input, notify func(phases.Event))
 		return nil, err
 	}
 	t.PID, t.Probed = os.Getpid(), []string{t.Node}
-	list := []phases.Phase[check.Task]{check.StartPhase(), check.ProbePhase(), check.FinishPhase()}
+	list := []workflow.Phase[check.Task]{check.StartPhase(), check.ProbePhase(), check.FinishPhase()}
 	kubeletFile := kubeletconf.Read(ctx, m.Host).Kubeconfig
 	switch {
 	case in.Kubeconfig != "" || t.Node == "" || nodefiles.Any(ctx, m.Host, app.AdminKubeconfigs...):
 		err = in.connect(ctx, m, t)
 	case len(in.Only) > 0 || in.Namespace != "":
-		err = phases.CodeUsage.Fault("a worker can check only itself, in its own way", nil, "leave out --node and --namespace, or run this on a control plane")
+		err = faults.CodeUsage.Fault("a worker can check only itself, in its own way", nil, "leave out --node and --namespace, or run this on a control plane")
 	default:
 		list, t.API = check.StaticPodPhases(), m.DialAPI(m.Host, "", []string{kubeletFile})
 		t.ClusterImage = pauseImage(ctx, m, storedCluster(ctx, t.API))
@@ -78,9 +79,9 @@ func Check(ctx context.Context, a *app.App, in Input, notify func(phases.Event))
 	}
 	if in.OwnNode {
 		t.Only = []string{t.Node}
-		list = []phases.Phase[check.Task]{{Name: "check", Title: "check that pods work on this node", Phases: list}}
+		list = []workflow.Phase[check.Task]{{Name: "check", Title: "check that pods work on this node", Phases: list}}
 	}
-	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return check.Judge(t.Setup, map[string]check.Observation{t.Node: t.Seen}), nil
@@ -148,7 +149,7 @@ func (s *Started) Text(w io.Writer) error {
 }
 
 // Start runs phase start alone. Its objects stay until Finish, or until they expire.
-func Start(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*Started, error) {
+func Start(ctx context.Context, a *app.App, in Input, notify func(workflow.Event)) (*Started, error) {
 	t, err := in.alone(ctx, a, check.StartPhase(), notify, in.connect)
 	if err != nil {
 		return nil, err
@@ -171,13 +172,13 @@ func (r *Probed) Text(w io.Writer) error {
 }
 
 // Probe runs phase probe alone. Started is the result of Start, in JSON.
-func Probe(ctx context.Context, a *app.App, in Input, started []byte, notify func(phases.Event)) (*Probed, error) {
+func Probe(ctx context.Context, a *app.App, in Input, started []byte, notify func(workflow.Event)) (*Probed, error) {
 	t, err := in.alone(ctx, a, check.ProbePhase(), notify, func(_ context.Context, _ *app.Machine, t *check.Task) error {
 		if err := json.Unmarshal(started, &t.Setup); err != nil || t.Setup.ID == "" {
-			return phases.CodeUsage.Fault("standard input is not the result of hactl check start", err, "get it with: hactl check start -o jsonpath={}")
+			return faults.CodeUsage.Fault("standard input is not the result of hactl check start", err, "get it with: hactl check start -o jsonpath={}")
 		}
 		if t.Node == "" {
-			return phases.CodeUsage.Fault("this machine is not a node, or you are not root", nil, "run this on a node, with sudo")
+			return faults.CodeUsage.Fault("this machine is not a node, or you are not root", nil, "run this on a node, with sudo")
 		}
 		return nil
 	})
@@ -188,7 +189,7 @@ func Probe(ctx context.Context, a *app.App, in Input, started []byte, notify fun
 }
 
 // Finish removes the objects of the check with that ID.
-func Finish(ctx context.Context, a *app.App, in Input, id string, notify func(phases.Event)) error {
+func Finish(ctx context.Context, a *app.App, in Input, id string, notify func(workflow.Event)) error {
 	in.Limit = wait.Busy
 	_, err := in.alone(ctx, a, check.FinishPhase(), notify, func(ctx context.Context, m *app.Machine, t *check.Task) error {
 		t.Setup.ID = id
@@ -198,12 +199,12 @@ func Finish(ctx context.Context, a *app.App, in Input, id string, notify func(ph
 }
 
 // AwaitPodNetwork waits until the DaemonSets of the pod network are rolled out.
-func AwaitPodNetwork(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) error {
+func AwaitPodNetwork(ctx context.Context, a *app.App, in Input, notify func(workflow.Event)) error {
 	_, err := in.alone(ctx, a, check.RolloutPhase(), notify, in.connect)
 	return err
 }
 
-func (in Input) alone(ctx context.Context, a *app.App, p phases.Phase[check.Task], notify func(phases.Event),
+func (in Input) alone(ctx context.Context, a *app.App, p workflow.Phase[check.Task], notify func(workflow.Event),
 	complete func(context.Context, *app.Machine, *check.Task) error,
 ) (*check.Task, error) {
 	m := app.NewMachine(a.Ports, false)
@@ -215,11 +216,11 @@ func (in Input) alone(ctx context.Context, a *app.App, p phases.Phase[check.Task
 	if err != nil {
 		return nil, err
 	}
-	return t, phases.Run(ctx, []phases.Phase[check.Task]{p}, t, phases.Options{Notify: notify, Now: m.Now})
+	return t, workflow.Run(ctx, []workflow.Phase[check.Task]{p}, t, workflow.Options{Notify: notify, Now: m.Now})
 }
 
 // TryNetwork takes part in a trial of the network between hosts; see package reach for the input.
-func TryNetwork(ctx context.Context, a *app.App, input io.Reader, notify func(phases.Event)) (*reach.Report, error) {
-	t := &reach.Task{Host: a.Host, Input: input}
-	return &t.Report, phases.Run(ctx, reach.Phases(), t, phases.Options{Notify: notify, Now: a.Now})
+func TryNetwork(ctx context.Context, a *app.App, input io.Reader, notify func(workflow.Event)) (*trynetwork.Report, error) {
+	t := &trynetwork.Task{Host: a.Host, Input: input}
+	return &t.Report, workflow.Run(ctx, trynetwork.Phases(), t, workflow.Options{Notify: notify, Now: a.Now})
 }

@@ -10,9 +10,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -107,7 +107,7 @@ func TestOwnDaemonSetsRollPastABadWorker(t *testing.T) {
 		pods.Stalled = true
 		s.planAmended(outdated).exits(0, "kube-proxy are outdated on cp-2", replaces)
 		s.powerOff("cp-3")
-		s.planAmended(outdated).exits(phases.CodeFailed, "outdated pods has to wait").lacks(replaces)
+		s.planAmended(outdated).exits(faults.CodeFailed, "outdated pods has to wait").lacks(replaces)
 	})
 }
 
@@ -190,7 +190,7 @@ func TestManifestWaitsForWhatAChartStarts(t *testing.T) {
 						installed = time.Now()
 					}
 					if strings.HasPrefix(line, "kubectl apply") && time.Since(installed) < c.startsIn {
-						return phases.CodeFailed.Fault("connection refused", nil)
+						return faults.CodeFailed.Fault("connection refused", nil)
 					}
 					return nil
 				}

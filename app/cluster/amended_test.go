@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/remote"
 	"github.com/hactl/hactl/phases/health"
 )
 

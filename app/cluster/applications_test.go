@@ -11,12 +11,12 @@ import (
 
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain/draintest"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/shared/drain/draintest"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // withApps creates a cluster with some workers, and starts applications on it.
@@ -50,7 +50,7 @@ func TestDeadWebhookStopsARebootBeforeItBegins(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.withApps(2, &draintest.App{Name: "web", Replicas: 2})
 		s.Applications.DeadWebhook = true
-		s.rebootAll().exits(phases.CodeUnsafe, "Deployment shop/web", "pods.policy.example.com", "--allow-disruption").unchanged()
+		s.rebootAll().exits(faults.CodeUnsafe, "Deployment shop/web", "pods.policy.example.com", "--allow-disruption").unchanged()
 		s.in.AllowDisruption = true
 		s.rebootAll().exits(0)
 		equal(t, "outages", []string{"web"}, s.Applications.Outages)
@@ -65,7 +65,7 @@ func TestEachDrainAsksAgain(t *testing.T) {
 			s.Applications.DeadWebhook = s.Applications.DeadWebhook || strings.HasPrefix(line, "hactl node drain worker-1 --dry-run")
 			return nil
 		}
-		s.rebootAll().exits(phases.CodeUnsafe, "worker-1", "Deployment shop/web")
+		s.rebootAll().exits(faults.CodeUnsafe, "worker-1", "Deployment shop/web")
 		s.noOutage()
 		s.noCordon()
 	})
@@ -76,10 +76,10 @@ func TestWorkloadThatDoesNotComeBackStopsTheRun(t *testing.T) {
 		web := &draintest.App{Name: "web", Replicas: 2}
 		s.withApps(2, web)
 		web.Crashes = true
-		s.rebootAll().exits(phases.CodeTimeout, "worker-1", "Deployment shop/web has not come back")
+		s.rebootAll().exits(faults.CodeTimeout, "worker-1", "Deployment shop/web has not come back")
 		s.neverRan("worker-2: hactl node reboot")
 		time.Sleep(time.Hour)
-		s.rebootAll().exits(phases.CodeUnsafe, "only 1 of its 2 pods are ready").unchanged()
+		s.rebootAll().exits(faults.CodeUnsafe, "only 1 of its 2 pods are ready").unchanged()
 		s.noOutage()
 		s.noCordon()
 	})
@@ -103,9 +103,9 @@ func TestOnlyCopyOfAVolumeHasItsOwnQuestion(t *testing.T) {
 		s.markAbsent("worker-2")
 		s.markAbsent("worker-3")
 		s.showPlan().exits(0, "worker-2 has the only copy of the volume db-0 of the claim shop/db-0", "StatefulSet shop/db will be down without worker-2")
-		s.apply().exits(phases.CodeUnsafe, "db-0", "--allow-data-loss").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "db-0", "--allow-data-loss").unchanged()
 		s.in.ConfirmDataLoss = func(context.Context, *cluster.Result) error { return errors.New("not confirmed") }
-		s.apply().exits(phases.CodeFailed, "not confirmed").unchanged()
+		s.apply().exits(faults.CodeFailed, "not confirmed").unchanged()
 		s.in.AllowDataLoss = true
 		s.apply().exits(0).ran("cp-1: node drain worker-2 --leaving worker-2,worker-3", "cp-1: node drain worker-3 --leaving worker-3")
 		equal(t, "outages", []string{"db"}, s.Applications.Outages)
@@ -116,7 +116,7 @@ func TestRemovalNeedsRoomWhichANewWorkerMayBring(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.withApps(1, &draintest.App{Name: "web", Replicas: 2})
 		s.markAbsent("worker-1")
-		s.apply().exits(phases.CodeUnsafe, "Deployment shop/web", "add a node").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "Deployment shop/web", "add a node").unchanged()
 		s.add("worker-2", "worker")
 		s.showPlan().exits(0, "unless the earlier steps change it, the drain of worker-1 stops for Deployment shop/web")
 		s.apply().exits(0)
@@ -130,7 +130,7 @@ func TestLostHostWithVolumes(t *testing.T) {
 		s.Machines["worker-2"].Off, s.Nodes["worker-2"].Volumes = true, 1
 		s.markAbsent("worker-2")
 		s.in.PoweredOff = true
-		s.apply().exits(phases.CodeUsage, "--lost")
+		s.apply().exits(faults.CodeUsage, "--lost")
 		s.in.PoweredOff, s.in.Lost = false, []string{"worker-2"}
 		s.showPlan().exits(0, "six minutes", "--powered-off")
 		s.in.PoweredOff = true
@@ -142,7 +142,7 @@ func TestCordonsOfOthersCount(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.withApps(3)
 		s.Nodes["worker-2"].Cordoned = true
-		s.rebootAll().exits(phases.CodeUnsafe, "these workers are cordoned: worker-2", "maxUnavailable: 2").unchanged()
+		s.rebootAll().exits(faults.CodeUnsafe, "these workers are cordoned: worker-2", "maxUnavailable: 2").unchanged()
 		s.set("Hosts", "maxUnavailable: 2")
 		s.Before = func(*clustertest.Machine, string) error {
 			if s.Nodes["worker-1"].Drained && s.Nodes["worker-3"].Drained {
@@ -160,7 +160,7 @@ func TestFailedUpgradeLeavesNoCordon(t *testing.T) {
 		s.withApps(2)
 		s.Machines["worker-1"].Kubelet.Running = "v1.37.0"
 		s.failOn("worker-1", "upgrade node", errors.New("the mirror does not answer"))
-		s.apply().exits(phases.CodeFailed, "the mirror does not answer").ran("cp-1: node drain worker-1", "worker-1: node resume")
+		s.apply().exits(faults.CodeFailed, "the mirror does not answer").ran("cp-1: node drain worker-1", "worker-1: node resume")
 		s.noCordon()
 	})
 }
@@ -191,7 +191,7 @@ func TestEveryRestartEndsWithTheCheck(t *testing.T) {
 					s.apply().exits(0)
 				}
 				s.After = func(string) { s.Machines["cp-1"].Breaks = check.DNS }
-				run(s).exits(phases.CodeFailed, "DNS")
+				run(s).exits(faults.CodeFailed, "DNS")
 			})
 		})
 	}
@@ -208,7 +208,7 @@ func TestCheckThatCannotRunStopsTheWaves(t *testing.T) {
 				}
 				return nil
 			}
-			s.apply().exits(phases.CodeFailed, "cannot run", "--skip-check").neverRan("worker-2: hactl node update")
+			s.apply().exits(faults.CodeFailed, "cannot run", "--skip-check").neverRan("worker-2: hactl node update")
 			s.in.SkipCheck = true
 			s.apply().exits(0)
 		})
@@ -223,7 +223,7 @@ func TestStaticPodInFiles(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.set("Hosts", "files: [{from: kube-vip.yaml, to: "+manifest+", role: control-plane}]")
 		pod(s, "super-admin.conf")
-		s.apply().exits(phases.CodeUnsafe, "cp-2, cp-3", "mount admin.conf").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "cp-2, cp-3", "mount admin.conf").unchanged()
 		pod(s, "admin.conf")
 		s.apply().exits(0)
 		for _, m := range s.Machines {
@@ -231,7 +231,7 @@ func TestStaticPodInFiles(t *testing.T) {
 		}
 		pod(s, "other.conf")
 		s.failOn("cp-2", "node reload", errors.New("the static pod keeps exiting"))
-		s.apply().exits(phases.CodeFailed, "keeps exiting").ran("cp-1: node reload")
+		s.apply().exits(faults.CodeFailed, "keeps exiting").ran("cp-1: node reload")
 		if strings.Contains(s.Machines["cp-3"].Disk[manifest], "other.conf") {
 			t.Error("the manifest has reached cp-3")
 		}
@@ -244,7 +244,7 @@ func TestMoveKeepsTheKeyOfEtcd(t *testing.T) {
 		s.set("HighAvailability", "renewCertificates: false") // or the control planes keep the key for their timers
 		s.createStacked()
 		s.failOn("cp-1", "etcd move out", errors.New("refused"))
-		s.apply().exits(phases.CodeFailed, "refused")
+		s.apply().exits(faults.CodeFailed, "refused")
 		equal(t, "the key after a refusal", "key", s.Machines["cp-1"].Disk[key])
 		for _, name := range newEtcdHosts { // as if they had joined with exported credentials
 			delete(s.Machines[name].Disk, key)
@@ -256,7 +256,7 @@ func TestMoveKeepsTheKeyOfEtcd(t *testing.T) {
 		delete(s.Machines["etcd-2"].Disk, key)
 		delete(s.Machines["etcd-3"].Disk, key)
 		s.markAbsent("etcd-1")
-		s.apply().exits(phases.CodeUnsafe, key).unchanged()
+		s.apply().exits(faults.CodeUnsafe, key).unchanged()
 	})
 }
 
@@ -267,7 +267,7 @@ func TestTakeoverOfAServiceNeedsAQuorum(t *testing.T) {
 		m.Etcd.StaticPod, m.Etcd.Service = false, true
 		s.Config.Etcd = config.Etcd{External: &config.ExternalEtcd{Endpoints: []string{"https://10.0.0.11:2379"}}}
 		s.set("ClusterConfiguration", "etcd: {local: {}}")
-		s.showPlan().exits(phases.CodeUnsafe, "etcd would have no quorum while it restarts", "--allow-outage")
+		s.showPlan().exits(faults.CodeUnsafe, "etcd would have no quorum while it restarts", "--allow-outage")
 		s.in.AllowOutage = true
 		s.showPlan().exits(0, "etcd move in --config - --allow-outage")
 	})
@@ -288,9 +288,9 @@ func TestUnfitHostAtCreation(t *testing.T) {
 						return nil
 					}
 					m.Busy = ""
-					return phases.CodePreflight.Fault("its name server is on the loopback", nil)
+					return faults.CodePreflight.Fault("its name server is on the loopback", nil)
 				}
-				s.apply().exits(phases.CodePreflight, "loopback")
+				s.apply().exits(faults.CodePreflight, "loopback")
 				initialized := slices.ContainsFunc(s.Changes, func(c string) bool { return strings.HasPrefix(c, "cp-1: hactl init") })
 				equal(t, fmt.Sprint("created, with ", host, " failing after ", delay), created, initialized)
 			})

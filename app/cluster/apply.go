@@ -7,14 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -26,11 +25,11 @@ func Plan(ctx context.Context, in Input) (*Result, error) {
 		return nil, err
 	}
 	defer f.Close()
-	if fault := in.unreachable(f, phases.CodeUnsafe); fault != nil {
+	if fault := in.unreachable(f, faults.CodeUnsafe); fault != nil {
 		return nil, fault
 	}
 	r, err := in.decide(ctx, f, in.apply())
-	if err != nil && !in.AllowOutage && failure.AsFault(err).Code() == phases.CodeUnsafe {
+	if err != nil && !in.AllowOutage && failure.AsFault(err).Code() == faults.CodeUnsafe {
 		allowing := in
 		allowing.AllowOutage = true
 		if steps, other := allowing.decide(ctx, f, allowing.apply()); other == nil {
@@ -75,7 +74,7 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	r.Left = rest.Left
 	r.Settled = rest.Settled
 	// A plan looks only once, and API servers that new nodes keep busy can be unready for a moment.
-	isForEnding := func(f phases.Finding) bool { return f.Code == phases.EndpointDown }
+	isForEnding := func(f faults.Finding) bool { return f.Code == faults.EndpointDown }
 	r.Skipped = append(slices.DeleteFunc(slices.Clone(rest.Skipped), isForEnding), r.Broken...)
 	r.Notes = append(rest.Notes, r.Caveats...)
 	rest.Stages = slices.DeleteFunc(rest.Stages, step.Stage.Checks) // the result says why nodes are still unchecked
@@ -86,9 +85,9 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 			continue
 		}
 		if isPostponed(s, &r.Plan) {
-			r.Skipped = append(r.Skipped, phases.Finding{
+			r.Skipped = append(r.Skipped, faults.Finding{
 				What: s.Name + " has not run", Why: "it had to wait for this run",
-				Fix: nodeinfo.Words("run the same command again"),
+				Fix: faults.Words("run the same command again"),
 			})
 			continue
 		}
@@ -101,7 +100,7 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	for _, s := range rest.Skipped { // which may be the cause
 		left, fixes = append(left, errors.New(s.What)), append(fixes, s.Fix.Texts()...)
 	}
-	return phases.CodeFailed.Fault("all steps have run, but the cluster still differs from the file", errors.Join(left...),
+	return faults.CodeFailed.Fault("all steps have run, but the cluster still differs from the file", errors.Join(left...),
 		append(fixes, "see what is left: hactl cluster plan")...)
 }
 

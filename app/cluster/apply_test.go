@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 func keys[T any](m map[string]T) string { return strings.Join(slices.Sorted(maps.Keys(m)), " ") }

@@ -3,12 +3,13 @@ package cluster
 import (
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -18,7 +19,7 @@ func reportBackups(status *health.Status, k view.Keepers) {
 	for _, h := range k.Hosts() {
 		if k.State(h) == nodeinfo.DefaultFailed {
 			finding := autosnapshot.NotInstalled(h.Name)
-			finding.Fix = nodeinfo.Words("try again, and see why it fails: hactl cluster apply")
+			finding.Fix = faults.Words("try again, and see why it fails: hactl cluster apply")
 			status.Findings = append(status.Findings, finding)
 			status.Healthy = false
 		}

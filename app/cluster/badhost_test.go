@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 func TestOneBadWorkerBlocksNoRescue(t *testing.T) {
@@ -78,7 +78,7 @@ func TestLostDoesNotRemoveANodeAtAnotherAddress(t *testing.T) {
 }
 
 func TestWrongCredentialsAreTriedTwice(t *testing.T) {
-	denied := phases.CodePreflight.Fault("the SSH login was refused", remote.Denied(errors.New("permission denied")), "load your key")
+	denied := faults.CodePreflight.Fault("the SSH login was refused", remote.Denied(errors.New("permission denied")), "load your key")
 	simulate(t, "stacked", func(s *site) {
 		s.addWorkers(20)
 		s.input()
@@ -108,7 +108,7 @@ func TestNodeBinaryOfAnotherVersion(t *testing.T) {
 			b.Named = "hactl-linux"
 			return b, err
 		}
-		for version, code := range map[string]phases.Code{"v1.1.9": phases.CodeUsage, ownVersion: 0} {
+		for version, code := range map[string]faults.Code{"v1.1.9": faults.CodeUsage, ownVersion: 0} {
 			s.Machines["cp-1"].Disk[clustertest.VersionFile] = version
 			o := s.saw(cluster.Plan(s.Context(), in)).exits(code)
 			equal(s, "the versions are named", code != 0, strings.Contains(o.text, "is hactl v1.1.9, but this is "+ownVersion))

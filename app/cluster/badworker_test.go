@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain/draintest"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/drain/draintest"
 )
 
 func (s *site) kubeletsOf(version string) (count int) {
@@ -36,7 +36,7 @@ func TestBadWorkersAreLeftForALaterRun(t *testing.T) {
 		equal(s, "boots of worker-3", 1, s.Machines["worker-3"].Boots)
 
 		s.in.Limit = []string{"worker-1"}
-		s.apply().exits(phases.CodePreflight, "the container runtime does not answer", "leave it out of the file")
+		s.apply().exits(faults.CodePreflight, "the container runtime does not answer", "leave it out of the file")
 		s.in.Limit = nil
 		s.Machines["worker-1"].Broken, s.Machines["worker-2"].Off, s.Nodes["worker-2"].Cordoned = false, false, false
 		s.plan().exits(0, "v1.37.0 → v1.37.1 on worker-1, worker-2").lacks("kube-apiserver")
@@ -56,7 +56,7 @@ func TestPlansRefuseWhatBadWorkersRuleOut(t *testing.T) {
 				s.set("Hosts", c.setting)
 				s.createAt(c.from)
 				s.Machines["worker-1"].Off = true
-				s.apply().exits(phases.CodeUnsafe, c.says)
+				s.apply().exits(faults.CodeUnsafe, c.says)
 				s.unchanged()
 			})
 		})
@@ -75,7 +75,7 @@ func TestAWorkerThatTheRunHasBrokenStopsEachRun(t *testing.T) {
 				victim, s.Machines[host].Off = victim+host, true
 			}
 		}
-		s.apply().exits(phases.CodeTimeout, "leave it out of the file")
+		s.apply().exits(faults.CodeTimeout, "leave it out of the file")
 		s.apply().exits(1, "no further worker is changed", victim+" has not been Ready since a run changed it")
 		equal(s, "the broken workers", "worker-1", victim)
 		s.After, s.Machines[victim].Off = nil, false
@@ -175,7 +175,7 @@ func TestTheSkewOfAFailingKubeletComesFirst(t *testing.T) {
 		worker.Kubelet.Installed, worker.Kubelet.Running, worker.Kubelet.Packaged = "v1.37.1", "", true
 		s.damage("worker-1", nodeinfo.Damage{
 			Kind: nodeinfo.KindService, Thing: "kubelet.service", Condition: nodeinfo.Failing,
-			Fix: nodeinfo.Words("remove the flag"),
+			Fix: faults.Words("remove the flag"),
 		})
 		s.repair().exits(1, "the kubelet v1.37.1 is newer than the control plane's v1.34.3", "--allow-downgrades").lacks("remove the flag")
 	})

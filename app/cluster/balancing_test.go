@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 

@@ -12,15 +12,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/bundle"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/chart"
-	"github.com/hactl/hactl/phases/port/download"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/app/cluster/bundle"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/download"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/addons/chart"
+	"github.com/hactl/hactl/phases/machine/prepare"
 )
 
 // BundleInput is what Bundle needs beside the cluster's file.
@@ -54,7 +55,7 @@ func (r *Bundled) Text(w io.Writer) error {
 }
 
 // Bundle downloads the software of a cluster into one file. It contacts none of the hosts.
-func Bundle(ctx context.Context, s *Spec, in BundleInput, notify func(phases.Event)) (*Bundled, error) {
+func Bundle(ctx context.Context, s *Spec, in BundleInput, notify func(workflow.Event)) (*Bundled, error) {
 	o := bundle.Order{
 		Spec: s, Archs: slices.Compact(slices.Sorted(slices.Values(in.Archs))),
 		From:           "v" + strings.TrimPrefix(cmp.Or(in.From, s.Cluster.Version), "v"),
@@ -83,7 +84,7 @@ func Bundle(ctx context.Context, s *Spec, in BundleInput, notify func(phases.Eve
 	}
 	o.Render = renderer(helm, scratch, s.Cluster.Version)
 	r := &Bundled{File: in.File}
-	return r, phases.Run(ctx, []phases.Phase[Bundled]{{
+	return r, workflow.Run(ctx, []workflow.Phase[Bundled]{{
 		Name: "download", Title: "download and verify release files and images",
 		Apply: func(ctx context.Context, r *Bundled) error {
 			return createFile(ctx, r.File, func(w io.Writer) (err error) {
@@ -91,7 +92,7 @@ func Bundle(ctx context.Context, s *Spec, in BundleInput, notify func(phases.Eve
 				return err
 			})
 		},
-	}}, r, phases.Options{Notify: notify})
+	}}, r, workflow.Options{Notify: notify})
 }
 
 // forThisMachine returns the task that downloads a program which is to run here, with the operator's keys.
@@ -110,7 +111,7 @@ func renderer(helm prepare.Task, dir, version string) func(context.Context, *spe
 	return func(ctx context.Context, c *spec.Chart, archive []byte) ([]byte, error) {
 		program, err := helm.InstallHelm(ctx, runtime.GOOS, dir)
 		if err != nil && helm.Checksums == "" && ctx.Err() == nil {
-			return nil, phases.CodeFailed.Fault("helm runs on this machine to find the images of the charts, so it must come from its own site", err,
+			return nil, faults.CodeFailed.Fault("helm runs on this machine to find the images of the charts, so it must come from its own site", err,
 				"let your machine reach that site, if need be with HTTPS_PROXY",
 				"or, to take it from a mirror, pin the sums of all files in software.checksumFile")
 		}
@@ -126,10 +127,10 @@ var releaseVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+(-[\w.]+)?$`)
 
 func checkOrder(o bundle.Order) error {
 	if len(o.Archs) == 0 || slices.ContainsFunc(o.Archs, func(a string) bool { return a != "amd64" && a != "arm64" }) {
-		return phases.CodeUsage.Fault(fmt.Sprintf("hactl has no software for %q", o.Archs), nil, "use --arch amd64, arm64 or both")
+		return faults.CodeUsage.Fault(fmt.Sprintf("hactl has no software for %q", o.Archs), nil, "use --arch amd64, arm64 or both")
 	}
 	if to := o.Spec.Cluster.Version; !releaseVersion.MatchString(o.From) || release.TooOld(o.From) || release.Older(to, o.From) {
-		return phases.CodeUsage.Fault(fmt.Sprintf("there is no upgrade from %q to %s", o.From, to), nil,
+		return faults.CodeUsage.Fault(fmt.Sprintf("there is no upgrade from %q to %s", o.From, to), nil,
 			"set --from to the exact version that the cluster has now, within "+release.Range())
 	}
 	return prepare.CheckRegistryMirror(o.RegistryMirror)

@@ -22,8 +22,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func noError(t testing.TB, err error) {
@@ -163,7 +163,7 @@ func TestBundleHasImagesOfStaticPods(t *testing.T) {
 	noError(t, err)
 	simulate(t, "stacked", func(s *site) {
 		addPods(s)
-		s.applyBundle(without).exits(phases.CodePreflight, "the bundle lacks", "example.com/vip:1").unchanged()
+		s.applyBundle(without).exits(faults.CodePreflight, "the bundle lacks", "example.com/vip:1").unchanged()
 		got := map[string][]string{}
 		s.Before = func(m *clustertest.Machine, line string) error {
 			if strings.HasPrefix(line, "hactl node prepare") {
@@ -188,11 +188,11 @@ func TestBundleIsRefusedBeforeAnyChange(t *testing.T) {
 			bytes.Replace(intact, []byte("a program"), []byte("b program"), 1),
 			bytes.Replace(intact, []byte("kubectl"), []byte("kubelet"), 1),
 		} {
-			s.applyBundle(s.writeLocal("damaged.zip", string(damaged))).exits(phases.CodePreflight, "not an intact").unchanged()
+			s.applyBundle(s.writeLocal("damaged.zip", string(damaged))).exits(faults.CodePreflight, "not an intact").unchanged()
 		}
 		s.Machines["worker-1"].Arch = "arm64"
 		s.edit("v1.37.1", "v1.37.0")
-		s.applyBundle(file).exits(phases.CodePreflight, "worker-1: the bundle has nothing for arm64", "v1.37.0/bin").unchanged()
+		s.applyBundle(file).exits(faults.CodePreflight, "worker-1: the bundle has nothing for arm64", "v1.37.0/bin").unchanged()
 	})
 }
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/plan/view"
 )
 
 func TestMoveCarriesTheSettingsOfEtcd(t *testing.T) {

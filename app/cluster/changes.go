@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/internal/report"
 )
 
 const (

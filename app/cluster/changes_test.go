@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/internal/machinestate"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/machinestate"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // hasChanged sets what a host answers to hactl node changes.
@@ -51,7 +51,7 @@ func TestRepairAfterAFailedCheck(t *testing.T) {
 	for name, c := range map[string]struct {
 		report machinestate.Report
 		helps  bool
-		code   phases.Code
+		code   faults.Code
 		tries  int
 		want   string
 	}{

@@ -3,11 +3,11 @@ package cluster
 import (
 	"context"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/registry"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/registry"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // planWithCharts returns a plan with the archives that it installs, so that a missing one is found
@@ -22,7 +22,7 @@ func (in Input) planWithCharts(ctx context.Context, state *view.State, op operat
 	if err != nil {
 		return nil, err
 	}
-	archives, unfetched := map[string][]byte{}, map[string]*phases.Fault{}
+	archives, unfetched := map[string][]byte{}, map[string]*faults.Fault{}
 	for _, s := range chartSteps(p) {
 		archives[s.Chart.Key()], err = fetch(ctx, s.Chart)
 		if err != nil && (state.Cluster == nil || ctx.Err() != nil) {

@@ -21,10 +21,10 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 	"github.com/hactl/hactl/certs"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/chart"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/addons/chart"
 )
 
 const (
@@ -117,7 +117,7 @@ func TestChartIsFetchedBeforeAnyChange(t *testing.T) {
 		if c.want == "" {
 			s.apply().exits(0).ran("cp-1: node chart a")
 		} else {
-			s.apply().exits(phases.CodePreflight, "cluster.yaml:12: charts[0]", c.want).unchanged()
+			s.apply().exits(faults.CodePreflight, "cluster.yaml:12: charts[0]", c.want).unchanged()
 		}
 	}
 }
@@ -138,7 +138,7 @@ func TestAddonsComeInOrder(t *testing.T) {
 		s.addChart("definitions", "")
 		s.addChart("network", "")
 		s.addChart("issuer", "manifests: [kinds.yaml], values: {token: "+chartPassword+"}")
-		s.failOn("cp-1", "node chart network", phases.CodeFailed.Fault("it does not start", nil))
+		s.failOn("cp-1", "node chart network", faults.CodeFailed.Fault("it does not start", nil))
 		s.apply().exits(1, "it does not start").ran("worker-1: join", "cp-1: node chart definitions")
 		s.neverRan("rollout status")
 		s.neverRan("node chart issuer")
@@ -147,7 +147,7 @@ func TestAddonsComeInOrder(t *testing.T) {
 
 		s.Before = func(_ *clustertest.Machine, line string) error {
 			if strings.HasPrefix(line, "kubectl rollout") {
-				return phases.CodeFailed.Fault("it is not ready", nil)
+				return faults.CodeFailed.Fault("it is not ready", nil)
 			}
 			return nil
 		}
@@ -217,7 +217,7 @@ func TestSecondNetworkIsRefused(t *testing.T) {
 		s.apply().exits(0)
 		s.edit("podNetwork: one", "podNetwork: two")
 		s.addChart("two", "")
-		s.apply().exits(phases.CodeUnsafe, "Ready without the release kube-system/two").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "Ready without the release kube-system/two").unchanged()
 		s.edit("podNetwork: two\n", "")
 		s.set("ClusterConfiguration", "networking: {podSubnet: 10.244.0.0/16}")
 		s.apply().exits(0).ran("cp-1: node chart two")

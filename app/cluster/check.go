@@ -4,23 +4,22 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/proof"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/podcheck"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // CheckOptions select what Check checks.
-type CheckOptions = proof.Options
+type CheckOptions = podcheck.Options
 
 // Check proves that the cluster works, with traffic from each host of the file. It takes no lock.
 // If it passes, the hosts record their state.
@@ -34,12 +33,12 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 	status, lead, err := observe.Status(ctx, planes)
 	if err != nil {
 		fault := failure.AsFault(err)
-		return nil, phases.CodeFailed.Fault("no control plane reaches the API", fault, "see what is wrong: hactl cluster status")
+		return nil, faults.CodeFailed.Fault("no control plane reaches the API", fault, "see what is wrong: hactl cluster status")
 	}
 	var r *check.Result
 	f.BeginStage("check", 1)
 	err = f.Track(lead.Name, "check", func() (err error) {
-		r, err = proof.Run(ctx, f, lead, o)
+		r, err = podcheck.Run(ctx, f, lead, o)
 		return err
 	})
 	if err != nil {
@@ -49,20 +48,20 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 		if silence := f.Silent[h.Name]; silence != nil && slices.Contains(r.Nodes, h.Name) {
 			r.Works, r.Problems = false, append(r.Problems, check.Problem{
 				Kind: check.PodToPod, State: check.Prevented, Nodes: []string{h.Name},
-				Finding: phases.Finding{
+				Finding: faults.Finding{
 					What: "could not send traffic from " + h.Name + ", which does not answer", Why: textfile.Foreign(silence.Error()),
-					Fix: nodeinfo.Words("see why it does not answer: hactl cluster status"),
+					Fix: faults.Words("see why it does not answer: hactl cluster status"),
 				},
 			})
 		}
 		if len(o.Nodes) == 0 && !view.Knows(status, h.Name) {
 			r.Works, r.Problems = false, append(r.Problems, check.Problem{
 				Kind: check.PodStart, State: check.Broken, Nodes: []string{h.Name},
-				Finding: phases.Finding{What: h.Name + " is in the file, but is not a node", Fix: nodeinfo.Words("hactl cluster apply")},
+				Finding: faults.Finding{What: h.Name + " is in the file, but is not a node", Fix: faults.Words("hactl cluster apply")},
 			})
 		}
 	}
-	r.Changes = append(r.Changes, proof.Remember(ctx, f, r)...)
+	r.Changes = append(r.Changes, podcheck.Remember(ctx, f, r)...)
 	clearSuspects(ctx, in.Spec, lead, status, r)
 	return r, nil
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/firewall"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 const changedKubelets = "---\napiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nmaxPods: 99\n"
@@ -36,7 +36,7 @@ func TestFailedCheckIsNotForgotten(t *testing.T) {
 		s.input()
 		s.Machines["worker-1"].Breaks = check.PodToPod
 		for range 2 {
-			s.apply().exits(phases.CodeFailed, "pods on worker-1 do not reach pods on cp-1, cp-2, cp-3")
+			s.apply().exits(faults.CodeFailed, "pods on worker-1 do not reach pods on cp-1, cp-2, cp-3")
 		}
 		s.Machines["worker-1"].Breaks = ""
 		s.apply().exits(0, "Done.")
@@ -66,7 +66,7 @@ func TestCheckStopsTheNextWave(t *testing.T) {
 			}
 			return nil
 		}
-		s.apply().exits(phases.CodeFailed, "no further node is changed", "pods on worker-1 resolve no names")
+		s.apply().exits(faults.CodeFailed, "no further node is changed", "pods on worker-1 resolve no names")
 		s.neverRan("worker-2:")
 	})
 }
@@ -74,11 +74,11 @@ func TestCheckStopsTheNextWave(t *testing.T) {
 func TestEarlierBreakageBlocksNoChange(t *testing.T) {
 	for name, c := range map[string]struct {
 		repairs bool
-		code    phases.Code
+		code    faults.Code
 		text    string
 	}{
 		"Repaired":    {true, 0, "Done."},
-		"StillBroken": {false, phases.CodeFailed, "broken since before this run: pods on worker-1 resolve no names"},
+		"StillBroken": {false, faults.CodeFailed, "broken since before this run: pods on worker-1 resolve no names"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, "stacked", func(s *site) {
@@ -117,7 +117,7 @@ func TestNewHostsTryEachOther(t *testing.T) {
 			simulate(t, c.example, func(s *site) {
 				s.input()
 				s.Machines[c.host].Closed = []firewall.Opening{c.closed}
-				s.apply().exits(phases.CodePreflight, c.want)
+				s.apply().exits(faults.CodePreflight, c.want)
 				s.unchanged()
 				equal(s, "the files", 0, len(filesOf(s.Machines[c.host])))
 			})
@@ -131,7 +131,7 @@ func TestOpenFirewall(t *testing.T) {
 		s.input()
 		worker := s.Machines["worker-1"]
 		worker.Firewall, worker.Closed = "ufw", []firewall.Opening{firewall.Flannel}
-		s.apply().exits(phases.CodePreflight, "openFirewall: true", "on worker-1: ufw allow 8472/udp")
+		s.apply().exits(faults.CodePreflight, "openFirewall: true", "on worker-1: ufw allow 8472/udp")
 		s.set("Hosts", "openFirewall: true")
 		s.apply().exits(0)
 		s.ran("worker-1: node prepare phase firewall", "cp-1: init")
@@ -143,14 +143,14 @@ func TestOpenFirewall(t *testing.T) {
 func TestRefusalsBeforeCreation(t *testing.T) {
 	for name, c := range map[string]struct {
 		harm func(*site)
-		code phases.Code
+		code faults.Code
 		want string
 	}{
-		"Clock":          {func(s *site) { s.Machines["cp-2"].ClockAhead = 2 * time.Minute }, phases.CodePreflight, "its clock differs from that of cp-1 by 2m0s"},
-		"VirtualAddress": {func(s *site) { s.Install("printer", "10.0.0.100") }, phases.CodePreflight, "10.0.0.100 is not free"},
+		"Clock":          {func(s *site) { s.Machines["cp-2"].ClockAhead = 2 * time.Minute }, faults.CodePreflight, "its clock differs from that of cp-1 by 2m0s"},
+		"VirtualAddress": {func(s *site) { s.Install("printer", "10.0.0.100") }, faults.CodePreflight, "10.0.0.100 is not free"},
 		"PodSubnet": {func(s *site) {
 			s.set("ClusterConfiguration", "networking: {podSubnet: 10.0.0.0/26}\ncontrollerManager: {extraArgs: [{name: node-cidr-mask-size, value: \"28\"}]}")
-		}, phases.CodeUsage, "overlaps the hosts' network"},
+		}, faults.CodeUsage, "overlaps the hosts' network"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, "stacked", func(s *site) {

@@ -10,22 +10,22 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/bundle"
-	"github.com/hactl/hactl/app/cluster/internal/execute"
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/proof"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
-	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/bundle"
+	"github.com/hactl/hactl/app/cluster/execute"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/podcheck"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/app/cluster/remote/ssh"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/shell"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // The types that callers need.
@@ -113,11 +113,11 @@ func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
 
 func (in Input) limited() ([]spec.Host, error) {
 	if in.PoweredOff && len(in.Lost) == 0 {
-		return nil, phases.CodeUsage.Fault("--powered-off is about the hosts of --lost", nil, "name them: --lost NAME")
+		return nil, faults.CodeUsage.Fault("--powered-off is about the hosts of --lost", nil, "name them: --lost NAME")
 	}
 	for _, name := range slices.Concat(in.Limit, in.Lost) {
 		if !slices.ContainsFunc(in.Spec.Hosts, func(h spec.Host) bool { return h.Name == name }) {
-			return nil, phases.CodeUsage.Fault(fmt.Sprintf("the file has no host %q", name), nil,
+			return nil, faults.CodeUsage.Fault(fmt.Sprintf("the file has no host %q", name), nil,
 				"check --limit and --lost; a lost host stays in the file until it is removed")
 		}
 	}
@@ -140,7 +140,7 @@ type operation struct {
 	// minority lets it run although most control planes are silent.
 	minority bool
 	// unreachable is its exit code if no host answers; zero means that of a refusal.
-	unreachable phases.Code
+	unreachable faults.Code
 	// verify checks the outcome of a plan that has run; it may be nil.
 	verify func(context.Context, *fleet.Fleet, *Result) error
 	// annotate adds notes once the ending has seen the API work; it may be nil.
@@ -175,7 +175,7 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 			return nil, err
 		}
 	}
-	if fault := in.unreachable(f, cmp.Or(op.unreachable, phases.CodeUnsafe)); fault != nil {
+	if fault := in.unreachable(f, cmp.Or(op.unreachable, faults.CodeUnsafe)); fault != nil {
 		return nil, fault
 	}
 	return holding(ctx, in.newLock(f, op), func(ctx context.Context) (*Result, error) { return in.changeLocked(ctx, f, op) })
@@ -190,7 +190,7 @@ func (in Input) changeLocked(ctx context.Context, f *fleet.Fleet, op operation) 
 		r.nameStanding()
 	}
 	if err == nil && r.Code() == 0 {
-		proof.Remember(ctx, f, r.Check) // what has changed is this run's own work
+		podcheck.Remember(ctx, f, r.Check) // what has changed is this run's own work
 	}
 	if err == nil && !r.Settled.IsEmpty() { // last, so that the run after a failed or killed one names the leftovers again
 		in.record(ctx, f, recording{settled: r.Settled})
@@ -280,15 +280,15 @@ func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, p *step.Plan) error
 	if refusal, is := errors.AsType[execute.Refusal](err); is {
 		return refusal.Unwrap()
 	}
-	switch fault, ok := errors.AsType[*phases.Fault](err); {
+	switch fault, ok := errors.AsType[*faults.Fault](err); {
 	case !ok:
 	case f.Confirm(ctx) != nil: // the way on could undo the work of another run
 		if !slices.Contains(fault.Fixes.Texts(), fleet.SeeStatus.String()) {
 			fault.With(fleet.SeeStatus)
 		}
 	case step.FixesOf(p).WayOn != nil:
-		if isRefusal(fault) || fault.Code() == phases.CodeUnsafe { // the run has changed something
-			fault.Exit = phases.CodeFailed
+		if isRefusal(fault) || fault.Code() == faults.CodeUnsafe { // the run has changed something
+			fault.Exit = faults.CodeFailed
 		}
 		fault.Fixes = fault.Fixes.And(step.FixesOf(p).WayOn...)
 	case !isRefusal(fault):
@@ -298,20 +298,20 @@ func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, p *step.Plan) error
 }
 
 // isRefusal reports whether the same command would get no further than one of the fault's own fixes takes it.
-func isRefusal(f *phases.Fault) bool {
-	return len(f.Fixes) > 0 && (f.Code() == phases.CodeUnsafe || f.Code() == phases.CodeUsage)
+func isRefusal(f *faults.Fault) bool {
+	return len(f.Fixes) > 0 && (f.Code() == faults.CodeUnsafe || f.Code() == faults.CodeUsage)
 }
 
 // confirm asks for the plan, and separately for its loss of data, its takeovers and its downgrades.
 func (in Input) confirm(ctx context.Context, r *Result) error {
 	downgrades := len(r.Downgrades) > 0 && !in.AllowDowngrade
 	if downgrades && in.ConfirmDowngrade == nil {
-		return phases.CodeUnsafe.Fault("the plan is a downgrade", errors.New(strings.Join(r.Downgrades, "\n")),
+		return faults.CodeUnsafe.Fault("the plan is a downgrade", errors.New(strings.Join(r.Downgrades, "\n")),
 			"check that the file and this hactl are up to date", "if this is intentional: --allow-downgrade")
 	}
 	losesData := len(r.DataLoss) > 0 && !in.AllowDataLoss
 	if losesData && in.ConfirmDataLoss == nil {
-		return phases.CodeUnsafe.Fault("the plan removes the only copy of a volume", errors.New(strings.Join(r.DataLoss, "\n")),
+		return faults.CodeUnsafe.Fault("the plan removes the only copy of a volume", errors.New(strings.Join(r.DataLoss, "\n")),
 			"first move the data to another host, and delete its PersistentVolume", "or, if this is intentional: --allow-data-loss")
 	}
 	err := in.Confirm(ctx, r)

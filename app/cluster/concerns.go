@@ -3,19 +3,19 @@ package cluster
 import (
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/diagnosis"
+	"github.com/hactl/hactl/internal/etcd/split"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // concern is one thing for which a status needs attention.
 type concern struct {
-	phases.Finding
+	faults.Finding
 	// damage is what the finding describes, or nil.
 	damage *nodeinfo.Damage
 	// servers are those that fail on a machine which is down.
@@ -24,20 +24,20 @@ type concern struct {
 
 // subject identifies a concern across runs, whatever its wording.
 type subject struct {
-	code        phases.Symptom
+	code        faults.Symptom
 	node, thing string
 }
 
 func (c concern) subject() subject {
 	switch {
-	case c.damage == nil && c.Code == phases.EndpointDown: // its thing is the likely cause
+	case c.damage == nil && c.Code == faults.EndpointDown: // its thing is the likely cause
 		return subject{code: c.Code}
 	case c.damage == nil:
 		return subject{code: c.Code, node: c.Node, thing: c.Thing}
 	case c.damage.Kind == nodeinfo.KindMachine: // which is all that shows of it without the API
 		return subject{code: hostNotSetUp, node: c.Node}
 	}
-	return subject{code: phases.Symptom(c.damage.Kind), node: c.Node, thing: c.Thing}
+	return subject{code: faults.Symptom(c.damage.Kind), node: c.Node, thing: c.Thing}
 }
 
 // extent returns a subject for each node and each server that a concern is about, so that one which spreads is new.
@@ -71,12 +71,12 @@ func (r *StatusResult) concerns(seen *observe.Examination) (list []concern) {
 		list = append(list, symptomsOf(r.Cluster)...)
 	}
 	if r.Error != "" && !slices.ContainsFunc(list, isAPIDown) {
-		f := phases.Finding{Code: phases.APIDown, What: "no control plane reaches the API", Why: r.Error}
+		f := faults.Finding{Code: faults.APIDown, What: "no control plane reaches the API", Why: r.Error}
 		list = append(list, concern{Finding: f.With(askStatus())})
 	}
 	for _, h := range r.Hosts {
 		if h.symptom != "" {
-			f := phases.Finding{Code: h.symptom, Node: h.Name, What: h.Name + ": " + h.Problem, Fix: nodeinfo.Words(h.Fix...)}
+			f := faults.Finding{Code: h.symptom, Node: h.Name, What: h.Name + ": " + h.Problem, Fix: faults.Words(h.Fix...)}
 			list = append(list, concern{Finding: f})
 		}
 	}
@@ -88,52 +88,52 @@ func (r *StatusResult) concerns(seen *observe.Examination) (list []concern) {
 func symptomsOf(s *health.Status) (list []concern) {
 	for _, f := range s.Findings {
 		describes := func(d nodeinfo.Damage) bool { return f.Code == "" && f.Node == d.Node && f.Thing == d.Thing }
-		isShared := f.Code == phases.MachineDown && f.Node == ""
+		isShared := f.Code == faults.MachineDown && f.Node == ""
 		if !isShared && !slices.ContainsFunc(s.Damage, describes) {
 			list = append(list, concern{Finding: f})
 		}
 	}
 	for _, f := range s.EachMachine() {
-		hasOwn := slices.ContainsFunc(s.Findings, func(own phases.Finding) bool { return own.Code == f.Code && own.Node == f.Node })
+		hasOwn := slices.ContainsFunc(s.Findings, func(own faults.Finding) bool { return own.Code == f.Code && own.Node == f.Node })
 		if !hasOwn {
 			list = append(list, concern{Finding: f.With(askStatus())})
 		}
 	}
 	for i, c := range list {
-		if c.is(phases.MachineDown) {
+		if c.is(faults.MachineDown) {
 			list[i].servers = s.FailingServers(c.Node)
 		}
 	}
 	return list
 }
 
-func askStatus() nodeinfo.Action {
-	return nodeinfo.Operator.Look("see what is wrong", "hactl cluster status")
+func askStatus() faults.Action {
+	return faults.Operator.Look("see what is wrong", "hactl cluster status")
 }
 
 // is reports whether a concern has one of the codes.
-func (c concern) is(codes ...phases.Symptom) bool { return slices.Contains(codes, c.Code) }
+func (c concern) is(codes ...faults.Symptom) bool { return slices.Contains(codes, c.Code) }
 
 // isOfPods reports whether a concern is about one of these kinds of failing pods.
 func (c concern) isOfPods(things ...string) bool {
-	return c.is(phases.PodsFailing) && slices.Contains(things, c.Thing)
+	return c.is(faults.PodsFailing) && slices.Contains(things, c.Thing)
 }
 
-func isAPIDown(c concern) bool { return c.is(phases.APIDown, phases.APIForbidden) }
+func isAPIDown(c concern) bool { return c.is(faults.APIDown, faults.APIForbidden) }
 
-func isOutage(c concern) bool { return c.is(phases.EndpointDown, split.Symptom, plan.RecoverySymptom) }
+func isOutage(c concern) bool { return c.is(faults.EndpointDown, split.Symptom, plan.RecoverySymptom) }
 
 func isDamageOrEndpoint(c concern) bool {
-	return c.damage != nil && !isForPlans(*c.damage) || c.is(phases.EndpointDown)
+	return c.damage != nil && !isForPlans(*c.damage) || c.is(faults.EndpointDown)
 }
 
-func lacksProtection(c concern) bool { return c.is(phases.ProtectionOff) }
+func lacksProtection(c concern) bool { return c.is(faults.ProtectionOff) }
 
-func differsFromFile(c concern) bool { return c.is(phases.ProtectionOff, phases.CopiesDiffer) }
+func differsFromFile(c concern) bool { return c.is(faults.ProtectionOff, faults.CopiesDiffer) }
 
 // isForRepair leaves out what only another command can end.
 func isForRepair(c concern) bool {
-	return !c.is(hostStopped, hostNotSetUp, hostFailing, phases.BalancerStale, phases.HolderWrong, phases.RouterIDClash)
+	return !c.is(hostStopped, hostNotSetUp, hostFailing, faults.BalancerStale, faults.HolderWrong, faults.RouterIDClash)
 }
 
 // isNoRunsFault reports whether a concern comes from a tenant, from a choice that is the operator's, or from a default
@@ -142,13 +142,13 @@ func isNoRunsFault(c concern) bool {
 	if c.damage != nil {
 		return isHarmless(*c.damage)
 	}
-	isOfTenant := c.is(phases.WebhookDown, phases.PortDiverted) || c.isOfPods(check.TenantPods)
-	isChoice := c.is(phases.PoliciesUnchosen, phases.TwoMembers, phases.KubeVIPMissing)
-	return isOfTenant || isChoice || c.is(phases.DefaultFailed, phases.RolloutStalled, hostBusy)
+	isOfTenant := c.is(faults.WebhookDown, faults.PortDiverted) || c.isOfPods(check.TenantPods)
+	isChoice := c.is(faults.PoliciesUnchosen, faults.TwoMembers, faults.KubeVIPMissing)
+	return isOfTenant || isChoice || c.is(faults.DefaultFailed, faults.RolloutStalled, hostBusy)
 }
 
 // comesWithTime reports whether a concern builds up over hours or days. It is older than a run, even one that could
 // not see it beforehand, or whose snapshot has brought it back.
 func comesWithTime(c concern) bool {
-	return c.is(phases.CertExpiring, phases.RenewalFailed, phases.SnapshotOverdue, phases.RestoreFailed, phases.DatabaseLarge)
+	return c.is(faults.CertExpiring, faults.RenewalFailed, faults.SnapshotOverdue, faults.RestoreFailed, faults.DatabaseLarge)
 }

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/diagnosis"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // withDamage completes the outcome of a command that has failed or has run no step, so that it neither calls a
@@ -56,9 +56,9 @@ func (e unreadError) Unwrap() error { return e.error }
 
 // explain gives the error of a cluster that does not work the damage as its cause, and the advice for that.
 func (in Input) explain(ctx context.Context, f *fleet.Fleet, err error) error {
-	fault, is := errors.AsType[*phases.Fault](err)
+	fault, is := errors.AsType[*faults.Fault](err)
 	_, unread := errors.AsType[unreadError](err)
-	if !is || ctx.Err() != nil || !unread && !errors.Is(err, plan.ErrNoAPI) && fault.Code() != phases.CodeTimeout {
+	if !is || ctx.Err() != nil || !unread && !errors.Is(err, plan.ErrNoAPI) && fault.Code() != faults.CodeTimeout {
 		return err
 	}
 	found := in.damage(ctx, f)
@@ -128,7 +128,7 @@ func printDamage(p *report.Printer, damage []nodeinfo.Damage) {
 	}
 }
 
-func printFinding(p *report.Printer, heading string, f phases.Finding) {
+func printFinding(p *report.Printer, heading string, f faults.Finding) {
 	p.Line("%s: %s", heading, f.What)
 	if f.Why != "" {
 		p.Line("  why    %s", f.Why)

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 func TestDeadWorkerThatIsAbsentBlocksNothing(t *testing.T) {
@@ -66,7 +66,7 @@ func TestDeadWorkerThatARunHasDrainedIsNotSpared(t *testing.T) {
 		s.createAt("v1.37.0")
 		s.Nodes["worker-1"].Drained = true
 		s.Machines["worker-1"].Off = true
-		s.apply().exits(phases.CodeUnsafe, "its drain would exceed maxUnavailable", "cordoned: worker-1").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "its drain would exceed maxUnavailable", "cordoned: worker-1").unchanged()
 	})
 }
 

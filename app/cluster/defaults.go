@@ -3,16 +3,16 @@ package cluster
 import (
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/addons/netpolicy"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/certs/autorenew"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/netpolicy"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // reportDefaults says which defaults the cluster lacks, although nobody has chosen that.
@@ -29,16 +29,16 @@ func reportDefaults(status *health.Status, s *spec.Spec, seen *observe.Examinati
 // reportPolicies weighs what the cluster has against the file, which a node does not know.
 func reportPolicies(status *health.Status, s *spec.Spec) {
 	state := netpolicy.State(status.NetworkPolicies)
-	isUnchosen := func(f phases.Finding) bool { return f.Code == phases.PoliciesUnchosen }
+	isUnchosen := func(f faults.Finding) bool { return f.Code == faults.PoliciesUnchosen }
 	unchosen := slices.IndexFunc(status.Findings, isUnchosen)
 	isUnprotected := state != "" && state != netpolicy.On && status.PolicyEnforcer == ""
 	switch wish := s.NetworkPolicies; {
 	case wish == config.On && isUnprotected:
-		f := phases.Finding{Code: phases.ProtectionOff, Thing: "NetworkPolicies", What: "NetworkPolicies are not enforced"}
+		f := faults.Finding{Code: faults.ProtectionOff, Thing: "NetworkPolicies", What: "NetworkPolicies are not enforced"}
 		if unchosen >= 0 {
 			f = status.Findings[unchosen]
 		}
-		f.Fix = nodeinfo.Words("enforce them, as the file says, with a new bundle if the hosts are offline: hactl cluster apply")
+		f.Fix = faults.Words("enforce them, as the file says, with a new bundle if the hosts are offline: hactl cluster apply")
 		status.Findings = append(slices.DeleteFunc(status.Findings, isUnchosen), f)
 		status.Healthy = false
 	case wish == config.Off && state == netpolicy.On:
@@ -67,7 +67,7 @@ func reportRenewal(status *health.Status, s *spec.Spec, seen *observe.Examinatio
 		state := f.Defaults[defaults.Renewal.Name]
 		if state == nodeinfo.DefaultFailed {
 			finding := autorenew.NotInstalled(h.Name)
-			finding.Fix = nodeinfo.Words("try again, and see why it fails: hactl cluster apply")
+			finding.Fix = faults.Words("try again, and see why it fails: hactl cluster apply")
 			status.Findings, status.Healthy = append(status.Findings, finding), false
 			continue
 		}

@@ -7,19 +7,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/drift"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/diagnosis"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/controlplane/drift"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // mostDifferences is how many of one host are shown and settled in one run.
@@ -45,7 +45,7 @@ type DiffResult struct {
 	// FromFile are the copied files and the objects of manifests that differ from the file. No run settles them.
 	FromFile []Deviation `json:"fromFile,omitempty"`
 	// Problems say what was not compared, or not settled.
-	Problems []phases.Finding `json:"problems,omitempty"`
+	Problems []faults.Finding `json:"problems,omitempty"`
 	// Adopted and Dropped are the changes that the run has settled.
 	Adopted []Difference `json:"adopted,omitempty"`
 	Dropped []Difference `json:"dropped,omitempty"`
@@ -117,7 +117,7 @@ func selectNodes(s *Spec, names []string) ([]spec.Host, error) {
 	nodes := append(s.Present(spec.ControlPlane), s.Present(spec.Worker)...)
 	for _, name := range names {
 		if !slices.ContainsFunc(nodes, func(h spec.Host) bool { return h.Name == name }) {
-			return nil, phases.CodeUsage.Fault("the file has no node "+textfile.Foreign(name), nil, "name a control plane or a worker in --host")
+			return nil, faults.CodeUsage.Fault("the file has no node "+textfile.Foreign(name), nil, "name a control plane or a worker in --host")
 		}
 	}
 	return slices.DeleteFunc(nodes, func(h spec.Host) bool { return len(names) > 0 && !slices.Contains(names, h.Name) }), nil
@@ -126,7 +126,7 @@ func selectNodes(s *Spec, names []string) ([]spec.Host, error) {
 // nodeDiff is the result of hactl diff.
 type nodeDiff struct {
 	Differences []drift.Item
-	Problems    []phases.Finding
+	Problems    []faults.Finding
 }
 
 func compare(ctx context.Context, f *fleet.Fleet, nodes []spec.Host, o DiffOptions) *DiffResult {
@@ -153,7 +153,7 @@ func compare(ctx context.Context, f *fleet.Fleet, nodes []spec.Host, o DiffOptio
 	for _, a := range answers {
 		if a.err != nil {
 			fault := failure.AsFault(a.err)
-			a.diff = &nodeDiff{Problems: []phases.Finding{{What: fault.Error(), Fix: fault.Fixes}}}
+			a.diff = &nodeDiff{Problems: []faults.Finding{{What: fault.Error(), Fix: fault.Fixes}}}
 		} else {
 			origin := f.Host(a.host.Name).Origin()
 			for i, p := range a.diff.Problems {
@@ -176,7 +176,7 @@ func (r *DiffResult) add(host string, answer *nodeDiff) {
 		r.Differences[i].Hosts = append(r.Differences[i].Hosts, host)
 	}
 	for _, p := range answer.Problems[:min(len(answer.Problems), report.Most)] {
-		r.Problems = append(r.Problems, phases.Finding{
+		r.Problems = append(r.Problems, faults.Finding{
 			What: host + ": not compared: " + textfile.Foreign(p.What), Why: textfile.Foreign(p.Why), Fix: p.Fix,
 		})
 	}
@@ -198,9 +198,9 @@ func (r *DiffResult) namesByHost() map[string][]string {
 }
 
 // Code is 1 if something differs, was not compared, or needs attention.
-func (r *DiffResult) Code() phases.Code {
+func (r *DiffResult) Code() faults.Code {
 	if len(r.Differences)+len(r.FromFile)+len(r.Problems)+len(r.Findings) > 0 {
-		return phases.CodeFailed
+		return faults.CodeFailed
 	}
 	return 0
 }

@@ -6,15 +6,15 @@ import (
 	"path"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/manifest"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/manifest"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // Deviation is a copied file, or an object of a manifest, that is not as the cluster's file has it. It has no content
@@ -97,7 +97,7 @@ func (r *DiffResult) addCopy(host string, d Deviation) {
 }
 
 func (r *DiffResult) addUncompared(what string, err error) {
-	r.Problems = append(r.Problems, phases.Finding{What: "not compared: " + what, Why: textfile.Foreign(failure.AsFault(err).Error())})
+	r.Problems = append(r.Problems, faults.Finding{What: "not compared: " + what, Why: textfile.Foreign(failure.AsFault(err).Error())})
 }
 
 // compareManifests adds what others have changed of the objects that are not handed over. They belong to no host.
@@ -109,7 +109,7 @@ func (r *DiffResult) compareManifests(ctx context.Context, f *fleet.Fleet, s *Sp
 	for _, m := range s.AllManifests() {
 		if m.Problem != nil && !m.HandOver && len(o.Names) == 0 {
 			r.Problems = append(r.Problems,
-				phases.Finding{What: "not compared: the manifest " + m.ID(), Why: m.Problem.What, Fix: nodeinfo.Words(m.Problem.Fix)})
+				faults.Finding{What: "not compared: the manifest " + m.ID(), Why: m.Problem.What, Fix: faults.Words(m.Problem.Fix)})
 		}
 		objects := slices.DeleteFunc(slices.Clone(m.Objects), func(object manifest.Object) bool {
 			return !o.selects(object.Kind+" "+object.Name, object.Kind+" "+path.Join(object.Namespace, object.Name))

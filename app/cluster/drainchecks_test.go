@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 const storeCheck = "drainChecks: [{name: store, selector: pool=storage, timeout: 10m, check: store-status --token hunter2}]"
@@ -176,7 +176,7 @@ func TestACheckTimesOut(t *testing.T) {
 			withStore(t, func(st *store) {
 				st.healTime = 15 * time.Minute
 				st.edit("timeout: 10m", "timeout: 1m")
-				o := job(st.site)().exits(phases.CodeTimeout, "store has not passed steadily within 1m0s", "exit code 1", "stale: worker-2")
+				o := job(st.site)().exits(faults.CodeTimeout, "store has not passed steadily within 1m0s", "exit code 1", "stale: worker-2")
 				if strings.Contains(o.text, "hunter2") {
 					t.Error("the command is shown:", o.text)
 				}
@@ -191,9 +191,9 @@ func TestTheLastWaitIsNotForgotten(t *testing.T) {
 	withStore(t, func(st *store) {
 		st.Machines["worker-5"].RebootRequired, st.healTime = true, 25*time.Minute
 		needed := cluster.RebootOptions{BootedBefore: time.Now(), IfNeeded: true}
-		st.reboot(needed).exits(phases.CodeTimeout, "stale: worker-5")
+		st.reboot(needed).exits(faults.CodeTimeout, "stale: worker-5")
 		st.showPlan().exits(0, "await the drain checks store")
-		st.reboot(needed).exits(phases.CodeTimeout, "stale: worker-5")
+		st.reboot(needed).exits(faults.CodeTimeout, "stale: worker-5")
 		st.apply().exits(0)
 		st.isWhole()
 		st.reboot(needed).exits(0, "Nothing to do.")
@@ -239,7 +239,7 @@ func TestNoCheckBlocksARescue(t *testing.T) {
 		"HalfUpdated": func(st *store) {
 			st.set("Hosts", "software: {containerd: v2.4.2}")
 			st.Machines["worker-2"].Disk[nodeinfo.UpdateFile] = "{}"
-			st.apply().exits(phases.CodeTimeout).ran("worker-2: node update --rollback")
+			st.apply().exits(faults.CodeTimeout).ran("worker-2: node update --rollback")
 		},
 		"Lost": func(st *store) {
 			st.Machines["worker-3"].Disk[plan.ChecksDueFile] = "left by an earlier run"
@@ -273,7 +273,7 @@ func TestACheckWithoutAnAnswerHasNotPassed(t *testing.T) {
 			}
 			return nil
 		}
-		st.rebootAll().exits(phases.CodeTimeout, "no session").neverRan("worker-2: hactl node reboot")
+		st.rebootAll().exits(faults.CodeTimeout, "no session").neverRan("worker-2: hactl node reboot")
 	})
 }
 

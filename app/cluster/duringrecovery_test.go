@@ -6,8 +6,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestRenewalLetsARecoveryGoOn(t *testing.T) {
@@ -19,8 +18,8 @@ func TestRenewalLetsARecoveryGoOn(t *testing.T) {
 			t.Run(example+"/"+name, func(t *testing.T) {
 				simulate(t, example, func(s *site) {
 					from := s.withOldSnapshot()
-					expired := phases.CodeUnsafe.Fault("certificates of etcd have expired", nil)
-					s.failOn(prefix+failing[0], failing[1], expired.With(nodeinfo.EachControlPlane.Run("", "hactl certs renew all")))
+					expired := faults.CodeUnsafe.Fault("certificates of etcd have expired", nil)
+					s.failOn(prefix+failing[0], failing[1], expired.With(faults.EachControlPlane.Run("", "hactl certs renew all")))
 					s.goBackTo(from).exits(1, "hactl cluster renew all")
 					s.Before = nil
 					s.saw(cluster.Renew(s.Context(), s.input(), "all")).exits(0, "to finish a recovery").ran("cp-3: certs renew all")
@@ -37,20 +36,20 @@ var clusterFix = regexp.MustCompile(`(?m)hactl cluster ([a-z-]+( all$| save$| li
 
 // A host knows nothing of the recovery that its command is a step of, and may advise anything.
 func TestEveryFixOfAFailedRecoveryCanRun(t *testing.T) {
-	fixes := []nodeinfo.Action{
-		nodeinfo.RemoveLost("if it is gone", "cp-9"),
-		nodeinfo.AnyControlPlane.Run("", "hactl upgrade node phase addon").OrFromFile("hactl cluster apply"),
-		nodeinfo.Here.Run("", "hactl certs rotate-ca --finish").OrFromFile("hactl cluster rotate-ca --finish"),
+	fixes := []faults.Action{
+		faults.RemoveLost("if it is gone", "cp-9"),
+		faults.AnyControlPlane.Run("", "hactl upgrade node phase addon").OrFromFile("hactl cluster apply"),
+		faults.Here.Run("", "hactl certs rotate-ca --finish").OrFromFile("hactl cluster rotate-ca --finish"),
 	}
 	for _, command := range []string{
 		"status", "check", "node repair", "recover", "etcd snapshot save", "etcd snapshot list", "diff --adopt",
 		"certs renew all", "certs renew ca", "certs renew etcd-ca", "certs renew front-proxy-ca",
 	} {
-		fixes = append(fixes, nodeinfo.Here.Run("", "hactl "+command))
+		fixes = append(fixes, faults.Here.Run("", "hactl "+command))
 	}
 	simulate(t, "stacked", func(s *site) {
 		from := s.withOldSnapshot()
-		s.failOn("cp-2", "reset", phases.CodeFailed.Fault("it fails", nil).With(fixes...))
+		s.failOn("cp-2", "reset", faults.CodeFailed.Fault("it fails", nil).With(fixes...))
 		failure := s.goBackTo(from).exits(1, "hactl cluster ssh cp-2 -- hactl node repair", "keep cp-9 off, and add that to --lost")
 		s.Before = nil
 		runs := map[string]func() outcome{
@@ -80,7 +79,7 @@ func TestOldControlPlanesEndARestoreIntoADatabase(t *testing.T) {
 		s.powerOff(planes...)
 		s.add("cp-4", "control-plane")
 		s.in.Lost = planes
-		s.failOn("cp-4", "recover --yes", phases.CodeUnsafe.Fault("the database is not empty", nil))
+		s.failOn("cp-4", "recover --yes", faults.CodeUnsafe.Fault("the database is not empty", nil))
 		s.recover(from).exits(1, "not empty")
 		s.Before = nil
 		s.in.Lost = nil

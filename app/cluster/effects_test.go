@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
 )
 
 // observable is something of the simulated hosts that only steps with certain effects may change.
@@ -151,14 +151,19 @@ func TestWordingDecidesNothing(t *testing.T) {
 
 // Only draft.go makes steps, and its functions ask for their effects. What judges a plan reads no text.
 func TestStepsAreBuiltAndReadByTheirEffects(t *testing.T) {
-	files, err := filepath.Glob("internal/*/*.go")
+	files, err := filepath.Glob("*/*.go")
 	noError(t, err)
-	below, err := filepath.Glob("internal/plan/*/*.go")
+	below, err := filepath.Glob("plan/*/*.go")
 	noError(t, err)
 	files = slices.DeleteFunc(append(files, below...), func(name string) bool { return strings.HasSuffix(name, "_test.go") })
 	judges := []string{
-		"internal/plan/apply_etcdmove.go", "internal/plan/recover_keys.go", "internal/plan/prove.go",
-		"internal/plan/step/plan.go", "internal/bundle/supply.go",
+		"plan/apply_etcdmove.go", "plan/recover_keys.go", "plan/prove.go",
+		"plan/step/plan.go", "bundle/supply.go",
+	}
+	for _, name := range append(judges, "plan/draft.go", "plan/verify/invariant.go") {
+		if !slices.Contains(files, name) {
+			t.Fatalf("%s is not among the files", name)
+		}
 	}
 	positions := token.NewFileSet()
 	for _, name := range files {
@@ -171,7 +176,7 @@ func TestStepsAreBuiltAndReadByTheirEffects(t *testing.T) {
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.CompositeLit:
-				if makes(n, stepType) && name != "internal/plan/draft.go" {
+				if makes(n, stepType) && name != "plan/draft.go" {
 					t.Errorf("%s: a step is made without its effects", positions.Position(n.Pos()))
 				}
 			case *ast.SelectorExpr:

@@ -4,16 +4,16 @@ import (
 	"context"
 	"io"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/app/encryption"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // The input of ChangeEncryption.
@@ -41,7 +41,7 @@ func ChangeEncryption(ctx context.Context, in Input, c EncryptionChange) (*Resul
 type Encryption struct {
 	ControlPlanes []*encryption.StatusResult `json:"controlPlanes"`
 	// Unknown are the control planes that could not be asked.
-	Unknown []phases.Finding `json:"unknown,omitempty"`
+	Unknown []faults.Finding `json:"unknown,omitempty"`
 }
 
 // EncryptionStatus asks every control plane, since each has its own copy of the keys.
@@ -60,7 +60,7 @@ func EncryptionStatus(ctx context.Context, in Input) (*Encryption, error) {
 			status, err = fleet.Ask[encryption.StatusResult](ctx, f.Host(h.Name), "encryption", "status")
 		}
 		if err != nil {
-			r.Unknown = append(r.Unknown, phases.Finding{What: h.Name, Why: textfile.Foreign(failure.AsFault(err).What)})
+			r.Unknown = append(r.Unknown, faults.Finding{What: h.Name, Why: textfile.Foreign(failure.AsFault(err).What)})
 			continue
 		}
 		status.Node = h.Name
@@ -70,9 +70,9 @@ func EncryptionStatus(ctx context.Context, in Input) (*Encryption, error) {
 }
 
 // Code is 1 if a control plane needs attention, or could not be asked.
-func (r *Encryption) Code() (code phases.Code) {
+func (r *Encryption) Code() (code faults.Code) {
 	if len(r.Unknown) > 0 {
-		return phases.CodeFailed
+		return faults.CodeFailed
 	}
 	for _, status := range r.ControlPlanes {
 		code = max(code, status.Code())

@@ -8,18 +8,19 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 const (
@@ -37,7 +38,7 @@ const (
 // Ending is what status has found after the last step of a run.
 type Ending struct {
 	// Findings is what needs attention and fails the run, apart from damage.
-	Findings []phases.Finding `json:"needsAttention,omitempty"`
+	Findings []faults.Finding `json:"needsAttention,omitempty"`
 	// Advice changes no exit code.
 	Advice []string `json:"advice,omitempty"`
 
@@ -113,7 +114,7 @@ func (in Input) end(ctx context.Context, f *fleet.Fleet, e ending) (*outcome, er
 		}
 		if ctx.Err() == nil {
 			w.last = awaited
-			f.Notify(Event{Kind: phases.Progress, Host: in.Spec.Present(spec.ControlPlane)[0].Name, Reason: "waiting: " + awaited})
+			f.Notify(Event{Kind: workflow.Progress, Host: in.Spec.Present(spec.ControlPlane)[0].Name, Reason: "waiting: " + awaited})
 		}
 		select {
 		case <-ctx.Done():
@@ -132,7 +133,7 @@ func (e ending) interrupted(awaited string) error {
 	if awaited != "" {
 		open = append(open, errors.New("last seen: "+awaited))
 	}
-	return phases.CodeInterrupted.Fault("all steps have run, and need no repeating; only the diagnosis after them was interrupted",
+	return faults.CodeInterrupted.Fault("all steps have run, and need no repeating; only the diagnosis after them was interrupted",
 		errors.Join(open...), "see how the cluster is: hactl cluster status")
 }
 
@@ -187,7 +188,7 @@ func (r *Result) nameStanding() {
 	var named []string
 	for _, c := range symptomsOf(s) {
 		isItsUnready := func(n health.Node) bool { return n.Name == c.Node && !n.Ready }
-		isNamed := namesUnready && c.is(phases.MachineDown) && slices.ContainsFunc(s.Nodes.Items, isItsUnready)
+		isNamed := namesUnready && c.is(faults.MachineDown) && slices.ContainsFunc(s.Nodes.Items, isItsUnready)
 		if !isNamed && !isNoRunsFault(c) {
 			named = append(named, c.What)
 		}
@@ -270,7 +271,7 @@ func (e ending) repeats(c concern) bool {
 	if c.damage != nil {
 		return slices.ContainsFunc(e.reported, c.damage.Same)
 	}
-	return c.Code != "" && slices.ContainsFunc(e.plan.Skipped, func(f phases.Finding) bool {
+	return c.Code != "" && slices.ContainsFunc(e.plan.Skipped, func(f faults.Finding) bool {
 		return concern{Finding: f}.subject() == c.subject()
 	})
 }
@@ -291,9 +292,9 @@ func (in Input) announced(e ending, seen *observe.Examination, concerns []concer
 		lacksNode := takesNoPods && c.isOfPods(check.DNSPods) && len(c.Affected) == 0
 		isRotation := isRotating && c.damage != nil && c.damage.Kind == nodeinfo.KindCommand && c.Thing == state.CARotation.Rule().Title
 		needsNetwork := c.isOfPods(check.DNSPods, check.SystemPods)
-		lacksNetwork := awaitsNetwork && (needsNetwork || c.is(phases.MachineDown) && seen.Status.OnlyLacksPods(c.Node))
+		lacksNetwork := awaitsNetwork && (needsNetwork || c.is(faults.MachineDown) && seen.Status.OnlyLacksPods(c.Node))
 		isAllAside := len(c.Affected) > 0 && !slices.ContainsFunc(c.Affected, func(node string) bool { return !aside[node] })
-		followsHost := aside[c.Node] || isAllAside || c.is(phases.AddressDead) && in.mayServeEndpoint(aside, seen.Status)
+		followsHost := aside[c.Node] || isAllAside || c.is(faults.AddressDead) && in.mayServeEndpoint(aside, seen.Status)
 		isOfCommand := isRotation || e.announces != nil && e.announces(c)
 		return followsHost || lacksNetwork || lacksNode || isOfCommand
 	}

@@ -7,15 +7,15 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 const proxyPods = "pods of kube-proxy"
 
-func failingPods(thing string, nodes ...string) phases.Finding {
-	f := phases.Finding{Code: phases.PodsFailing, Thing: thing, Affected: nodes, What: fmt.Sprint(thing, " fail on ", nodes)}
+func failingPods(thing string, nodes ...string) faults.Finding {
+	f := faults.Finding{Code: faults.PodsFailing, Thing: thing, Affected: nodes, What: fmt.Sprint(thing, " fail on ", nodes)}
 	if len(nodes) == 1 {
 		f.Node = nodes[0]
 	}
@@ -35,8 +35,8 @@ func (s *site) replaceDiagnosis(before, after func(*health.Status)) {
 
 func TestFindingThatSpreadsOrChangesIsNew(t *testing.T) {
 	for name, c := range map[string]struct {
-		before, after phases.Finding
-		want          phases.Code
+		before, after faults.Finding
+		want          faults.Code
 	}{
 		"OtherApplication": {failingPods(check.DNSPods, "cp-1"), failingPods(proxyPods, "cp-1"), 1},
 		"MoreNodes":        {failingPods(proxyPods, "cp-1", "cp-2"), failingPods(proxyPods, "cp-1", "cp-2", "cp-3"), 1},
@@ -56,7 +56,7 @@ func TestFindingThatSpreadsOrChangesIsNew(t *testing.T) {
 
 func TestTroubledMachineThatLosesItsAPIServerIsNew(t *testing.T) {
 	running(t, func(s *site) {
-		down := finds(phases.Finding{Code: phases.MachineDown, Node: "cp-3", What: "cp-3 is in trouble"})
+		down := finds(faults.Finding{Code: faults.MachineDown, Node: "cp-3", What: "cp-3 is in trouble"})
 		s.replaceDiagnosis(down, func(status *health.Status) {
 			down(status)
 			status.APIServers.Items = append(status.APIServers.Items, health.APIServer{Name: "cp-3", State: health.Refused})
@@ -75,7 +75,7 @@ func TestTenantsPodsNeitherFailNorDelayARun(t *testing.T) {
 }
 
 func TestMissingPodNetworkExcusesOnlyPodsThatNeedIt(t *testing.T) {
-	for thing, want := range map[string]phases.Code{check.DNSPods: 0, proxyPods: 1} {
+	for thing, want := range map[string]faults.Code{check.DNSPods: 0, proxyPods: 1} {
 		simulate(t, "stacked", func(s *site) {
 			s.edit("podNetwork: flannel", "")
 			s.afterChange(finds(failingPods(thing, "cp-1", "cp-2")))
@@ -85,11 +85,11 @@ func TestMissingPodNetworkExcusesOnlyPodsThatNeedIt(t *testing.T) {
 }
 
 func TestOnlyAServerThatLeavesExcusesADeadAddress(t *testing.T) {
-	for host, want := range map[string]phases.Code{"worker-1": 1, "cp-3": 0} {
+	for host, want := range map[string]faults.Code{"worker-1": 1, "cp-3": 0} {
 		running(t, func(s *site) {
 			s.add("cp-4", "control-plane")
 			s.markAbsent(host)
-			s.afterChange(finds(phases.Finding{Code: phases.AddressDead, What: "an address is dead"}))
+			s.afterChange(finds(faults.Finding{Code: faults.AddressDead, What: "an address is dead"}))
 			s.apply().exits(want, "an address is dead")
 		})
 	}
@@ -179,7 +179,7 @@ func TestRunThatIsOvertakenInItsEndingSaysSo(t *testing.T) {
 }
 
 func TestHostThatFallsSilentInTheEndingFailsTheRunUnlessItReturns(t *testing.T) {
-	for returns, want := range map[bool]phases.Code{false: 1, true: 0} {
+	for returns, want := range map[bool]faults.Code{false: 1, true: 0} {
 		running(t, func(s *site) {
 			o, _, _ := s.atEnding(func(status *health.Status, since time.Duration) {
 				if since > 0 {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -57,13 +57,13 @@ func (s *site) afterChange(change func(*health.Status)) {
 	}
 }
 
-func finds(findings ...phases.Finding) func(*health.Status) {
+func finds(findings ...faults.Finding) func(*health.Status) {
 	return func(status *health.Status) { status.Findings = append(status.Findings, findings...) }
 }
 
-func failingPod(node string) phases.Finding {
+func failingPod(node string) faults.Finding {
 	what := fmt.Sprintf("a pod fails on %s at %s", node, time.Now().Format(time.TimeOnly))
-	return phases.Finding{Code: phases.PodsFailing, Node: node, What: what}
+	return faults.Finding{Code: faults.PodsFailing, Node: node, What: what}
 }
 
 // atEnding changes the diagnoses of an apply that adds a worker, which gets the time since the first of them. It returns
@@ -100,8 +100,8 @@ func TestEachCommandNamesWhatIsNotItsFault(t *testing.T) {
 				s.afterChange(func(status *health.Status) {
 					status.AddUnready([]nodeinfo.UnreadyWorkload{{Workload: "shop/db", Why: "no node fits"}})
 					finds(
-						phases.Finding{Code: phases.DefaultFailed, Node: "cp-3", What: "no timer"},
-						phases.Finding{Code: phases.PoliciesUnchosen, What: "idle policies"},
+						faults.Finding{Code: faults.DefaultFailed, Node: "cp-3", What: "no timer"},
+						faults.Finding{Code: faults.PoliciesUnchosen, What: "idle policies"},
 					)(status)
 				})
 				command(s).exits(0, "shop/db has no ready pod", "note: no timer")
@@ -128,7 +128,7 @@ func TestOlderFindingHidesNoOther(t *testing.T) {
 	for name, c := range map[string]struct {
 		before string
 		after  []string
-		want   phases.Code
+		want   faults.Code
 	}{
 		"OtherNode":    {before: "worker-1", after: []string{"cp-3"}, want: 1},
 		"SecondOfKind": {before: "worker-1", after: []string{"worker-1", "worker-1"}, want: 1},
@@ -193,12 +193,12 @@ func TestUnequalCopiesAreKnownBeforeARun(t *testing.T) {
 func TestEndingWaitsOnlyAsLongAsItMust(t *testing.T) {
 	starts := func(status *health.Status) { status.Starting = []string{"kube-scheduler-cp-1"} }
 	isIncomplete := func(status *health.Status) { status.Incomplete = true }
-	fails := finds(phases.Finding{Code: phases.PodsFailing, What: "a pod fails"})
+	fails := finds(faults.Finding{Code: faults.PodsFailing, What: "a pod fails"})
 	for name, c := range map[string]struct {
 		// first holds until the time, and then does later, which may be nil.
 		first, later func(*health.Status)
 		until        time.Duration
-		code         phases.Code
+		code         faults.Code
 		text         string
 		took         time.Duration
 	}{
@@ -246,7 +246,7 @@ func TestHealthyRunEndsWithOneDiagnosis(t *testing.T) {
 
 func TestRecoveryWithAFindingNeedsNoRepeating(t *testing.T) {
 	running(t, func(s *site) {
-		s.afterChange(finds(failingPod("cp-3"), phases.Finding{Code: phases.SnapshotOverdue, What: "an old snapshot"}))
+		s.afterChange(finds(failingPod("cp-3"), faults.Finding{Code: faults.SnapshotOverdue, What: "an old snapshot"}))
 		changingCommands["Recover"](s).exits(1, "The cluster is recovered; do not repeat the recovery.", "note: an old snapshot").
 			lacks("hactl cluster recover", "same command")
 	})
@@ -265,7 +265,7 @@ func TestInterruptedEndingSaysThatTheStepsHaveRun(t *testing.T) {
 				interrupt()
 			}
 		}
-		s.saw(cluster.Recover(ctx, in, cluster.Snapshot{})).exits(phases.CodeInterrupted, "need no repeating", "last seen: a pod fails").
+		s.saw(cluster.Recover(ctx, in, cluster.Snapshot{})).exits(faults.CodeInterrupted, "need no repeating", "last seen: a pod fails").
 			lacks("same command")
 	})
 }

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
 )
 
 func TestMigrationThatHasStoppedTheAPIContinues(t *testing.T) {
@@ -38,7 +38,7 @@ func TestRunningClusterGetsNoSecondEtcd(t *testing.T) {
 			}
 			return nil
 		}
-		s.apply().exits(phases.CodeUnsafe, "do not report a working etcd", "etcd status").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "do not report a working etcd", "etcd status").unchanged()
 	})
 }
 
@@ -49,7 +49,7 @@ func TestEtcdCannotGrowWithoutTheKeyOfItsCA(t *testing.T) {
 			delete(s.Machines[name].Disk, view.EtcdCAKey)
 		}
 		s.add("etcd-4", "etcd")
-		s.apply().exits(phases.CodeUnsafe, view.EtcdCAKey, "copy it to one of them").unchanged()
+		s.apply().exits(faults.CodeUnsafe, view.EtcdCAKey, "copy it to one of them").unchanged()
 	})
 }
 
@@ -78,7 +78,7 @@ func TestEtcdHostStaysForAControlPlaneOutsideTheFile(t *testing.T) {
 		s.apply().exits(0)
 		s.file = withoutLine(s.file, "name: cp-3")
 		s.markAbsent("etcd-3")
-		s.apply().exits(phases.CodeFailed, "the removal of etcd-3 has to wait", "may still use it: cp-3")
+		s.apply().exits(faults.CodeFailed, "the removal of etcd-3 has to wait", "may still use it: cp-3")
 		equal(s, "members", "etcd-1 etcd-2 etcd-3", keys(s.Members))
 
 		s.Nodes["cp-3"].Outdated = false
@@ -96,7 +96,7 @@ func TestLostControlPlanesOfAnExternalEtcdAreNotCreatedAgain(t *testing.T) {
 		for _, name := range s.in.Lost {
 			s.wipe(name)
 		}
-		s.apply().exits(phases.CodeUnsafe, "no control plane is left", "the old keys").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "no control plane is left", "the old keys").unchanged()
 	})
 }
 
@@ -105,7 +105,7 @@ func TestContinuedMoveLeavesTheNewMembersAlone(t *testing.T) {
 		s.apply().exits(0)
 		s.retireEtcdHosts()
 		s.failOn("cp-2", "etcd move in", errors.New("power cut"))
-		s.apply().exits(phases.CodeFailed, "power cut").ran("cp-1: etcd move in")
+		s.apply().exits(faults.CodeFailed, "power cut").ran("cp-1: etcd move in")
 		s.Before = nil
 		s.apply().exits(0).neverRan("cp-1: hactl etcd move in")
 		s.hasEtcd("cp-1 cp-2 cp-3")
@@ -116,7 +116,7 @@ func TestContinuedMoveLeavesTheNewMembersAlone(t *testing.T) {
 func (s *site) stopBeforeMembersLeave() {
 	s.createStacked()
 	s.failOn("cp-1", "etcd move out", errors.New("power cut"))
-	s.apply().exits(phases.CodeFailed, "power cut")
+	s.apply().exits(faults.CodeFailed, "power cut")
 	s.Before = nil
 }
 
@@ -124,7 +124,7 @@ func TestOldMembersStayWhileAnEtcdHostIsSilent(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.stopBeforeMembersLeave()
 		s.powerOff("etcd-3")
-		s.apply().exits(phases.CodeFailed, "the move of etcd has to wait", "etcd-3").unchanged()
+		s.apply().exits(faults.CodeFailed, "the move of etcd has to wait", "etcd-3").unchanged()
 	})
 }
 

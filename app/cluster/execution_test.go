@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestCreationWaitsForTheHostsThatItNeeds(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.busyUntil("etcd-3", time.Minute, errors.New("the disk is full"))
-		s.apply().exits(phases.CodeFailed, "etcd-3", "the disk is full").neverRan("etcd init")
+		s.apply().exits(faults.CodeFailed, "etcd-3", "the disk is full").neverRan("etcd init")
 	})
 }
 
@@ -36,7 +36,7 @@ func TestKubeVIPFromTheFileStandsInWithinTheSameRun(t *testing.T) {
 		delete(s.Machines["cp-2"].Disk, clustertest.KubeVIPFile)
 		delete(s.Machines["cp-3"].Disk, clustertest.KubeVIPFile)
 		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: event-ttl, value: 2h}]}")
-		s.apply().exits(phases.CodeUnsafe, "no other host can serve the endpoint").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "no other host can serve the endpoint").unchanged()
 		s.set("Hosts", "files: ["+kubeVIPEntry+"]")
 		s.apply().exits(0)
 	})

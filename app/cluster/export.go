@@ -12,15 +12,16 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/cluster/internal/export"
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/export"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/token"
 )
 
 // Exported is the result of ExportAnsible.
@@ -63,12 +64,12 @@ func ExportAnsible(ctx context.Context, in Input, dir string) (_ *Exported, err 
 
 func (in Input) warnOfOmitted() {
 	if fields := export.Omitted(in.Spec); len(fields) > 0 {
-		in.Access.Notify(Event{Kind: phases.Warning, At: time.Now(), Host: "export", Reason: "leaves out " + strings.Join(fields, ", ") + ": set those with your engine"})
+		in.Access.Notify(Event{Kind: workflow.Warning, At: time.Now(), Host: "export", Reason: "leaves out " + strings.Join(fields, ", ") + ": set those with your engine"})
 	}
 }
 
 func (in Input) copyBinaries(ctx context.Context, dir string) error {
-	var none error = phases.CodeUsage.Fault("the workers need hactl for Linux", nil, "name that build: --node-binary FILE")
+	var none error = faults.CodeUsage.Fault("the workers need hactl for Linux", nil, "name that build: --node-binary FILE")
 	for _, arch := range []string{"amd64", "arm64"} {
 		binary, err := in.Access.Binary(arch)
 		if err != nil {
@@ -98,11 +99,11 @@ type CloudInitInput struct {
 
 func (c CloudInitInput) check() error {
 	if u, err := url.Parse(c.URL); err != nil || u.Host == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
-		return phases.CodeUsage.Fault("--hactl-url is missing, or is not an HTTP or HTTPS URL without a login", nil,
+		return faults.CodeUsage.Fault("--hactl-url is missing, or is not an HTTP or HTTPS URL without a login", nil,
 			"put this build of hactl on a server that new machines can reach, and name its address")
 	}
 	if c.TTL <= 0 {
-		return phases.CodeUsage.Fault("the token must expire", errors.New("user data stays readable on each machine"),
+		return faults.CodeUsage.Fault("the token must expire", errors.New("user data stays readable on each machine"),
 			"set a lifetime such as --ttl 2h")
 	}
 	return nil
@@ -128,7 +129,7 @@ func ExportCloudInit(ctx context.Context, in Input, c CloudInitInput) (string, e
 	}
 	in.warnOfOmitted()
 	for _, file := range in.Spec.FilesOf(spec.Host{Role: spec.Worker}) {
-		f.Notify(Event{Kind: phases.Warning, Host: "user data", Reason: "contains " + file.From + ", readable on each machine"})
+		f.Notify(Event{Kind: workflow.Warning, Host: "user data", Reason: "contains " + file.From + ", readable on each machine"})
 	}
 	data, err := export.CloudInit(in.Spec, invitation, export.Download{URL: c.URL, SHA256: binary.SHA256})
 	if err != nil {
@@ -143,7 +144,7 @@ func (in Input) inviteWorkers(ctx context.Context, f *fleet.Fleet, ttl time.Dura
 		return i, err
 	}
 	if state.Cluster == nil {
-		return i, phases.CodeFailed.Fault("no control plane can create a token", state.Unavailable,
+		return i, faults.CodeFailed.Fault("no control plane can create a token", state.Unavailable,
 			"create the cluster: hactl cluster apply", "or see what is wrong: hactl cluster status")
 	}
 	via := state.Cluster.Via

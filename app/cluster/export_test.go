@@ -9,8 +9,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 func TestExportAnsible(t *testing.T) {

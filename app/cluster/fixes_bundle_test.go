@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 func TestUpgradeFixesFlannel(t *testing.T) {
@@ -42,7 +42,7 @@ func TestHarmfulFlannelIsRolledBack(t *testing.T) {
 		s.createFlawed()
 		s.Flannel, s.HarmfulVersion = "v0.28.11", "v0.29.0"
 		s.edit("v1.37.0", "v1.37.1")
-		s.apply().exits(phases.CodeFailed, "rolled back")
+		s.apply().exits(faults.CodeFailed, "rolled back")
 		equal(s, "flannel", "v0.28.11", s.Flannel)
 	})
 }
@@ -123,6 +123,6 @@ func TestRecoveryFromAnOlderBundle(t *testing.T) {
 		equal(s, "flannel on hosts that are offline", "v0.28.11", s.Flannel)
 	})
 	simulate(t, "stacked", func(s *site) {
-		recoverWith(s, "etcd:3.6.18-0").exits(phases.CodePreflight, "the bundle lacks", "etcd:3.7").unchanged()
+		recoverWith(s, "etcd:3.6.18-0").exits(faults.CodePreflight, "the bundle lacks", "etcd:3.7").unchanged()
 	})
 }

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 // createFlawed makes a cluster of v1.37.0 whose file names no software, with containerd 2.4.3 and etcd 3.7.0.
@@ -86,7 +86,7 @@ func TestHarmfulFixIsRolledBack(t *testing.T) {
 		s.createFlawed()
 		s.HarmfulVersion = "v2.4.4"
 		s.edit("v1.37.0", "v1.37.1")
-		s.apply().exits(phases.CodeFailed, "rolled back: worker-1").neverRan("cp-1: node update")
+		s.apply().exits(faults.CodeFailed, "rolled back: worker-1").neverRan("cp-1: node update")
 		equal(s, "containerd", "v2.4.3", s.containerdOn("worker-1"))
 	})
 }
@@ -104,7 +104,7 @@ func TestFailingFixReachesOneNode(t *testing.T) {
 func TestOfflineNodeHoldsNoFixBack(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.createFlawed()
-		s.failOn("worker-1", "node update", phases.CodeFailed.Fault("cannot download it", nil))
+		s.failOn("worker-1", "node update", faults.CodeFailed.Fault("cannot download it", nil))
 		s.edit("v1.37.0", "v1.37.1")
 		s.apply().exits(0)
 		equal(s, "containerd", "v2.4.4", s.containerdOn("cp-3"))
@@ -115,7 +115,7 @@ func TestOfflineNodeHoldsNoFixBack(t *testing.T) {
 func TestFailedFixOfEtcdReachesNoFurtherMember(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.createFlawed()
-		s.failOn("etcd-1", "etcd upgrade", phases.CodeFailed.Fault("cannot save a snapshot", nil))
+		s.failOn("etcd-1", "etcd upgrade", faults.CodeFailed.Fault("cannot save a snapshot", nil))
 		s.edit("v1.37.0", "v1.37.1")
 		s.apply().exits(0).neverRan("etcd-2: etcd upgrade")
 		equal(s, "Kubernetes", "v1.37.1", s.Config.Version)

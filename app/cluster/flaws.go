@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/shared/flaws"
+	"github.com/hactl/hactl/internal/upgrade/flaws"
 )
 
 // runtimeFlaws advises of the hosts whose containerd or runc has a known flaw or no support.

@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/lifetest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/testing/lifetest"
 )
 
 // importsWhole requires an imported file with the same hosts and an empty plan.
@@ -111,7 +111,7 @@ func TestMovesThatAreRefused(t *testing.T) {
 			s.apply().exits(0)
 			s.renumber("cp-2")
 			more(s)
-			s.apply().exits(phases.CodeUnsafe, text).unchanged()
+			s.apply().exits(faults.CodeUnsafe, text).unchanged()
 		})
 	}
 }
@@ -135,11 +135,11 @@ func TestFullPodRange(t *testing.T) {
 		s.add("worker-1", "worker")
 		s.apply().exits(0)
 		s.add("worker-2", "worker")
-		s.plan().exits(phases.CodeUnsafe, "worker-2", "networking.podSubnet: 10.244.0.0/22")
+		s.plan().exits(faults.CodeUnsafe, "worker-2", "networking.podSubnet: 10.244.0.0/22")
 		s.edit("/23", "/22")
 		s.apply().exits(0).ran("cp-1: apply", "worker-2: join")
 		s.edit("/22", "/23")
-		s.apply().exits(phases.CodeUsage, "cannot change networking.podSubnet").unchanged()
+		s.apply().exits(faults.CodeUsage, "cannot change networking.podSubnet").unchanged()
 	})
 }
 
@@ -155,9 +155,9 @@ func TestSQLiteGrowsUp(t *testing.T) {
 		s.plan().exits(0, "the cluster's data stays in sqlite")
 		s.add("cp-2", "control-plane")
 		s.add("cp-3", "control-plane")
-		s.apply().exits(phases.CodeUnsafe, "datastore: {type: etcd}").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "datastore: {type: etcd}").unchanged()
 		s.file += strings.Replace(store, "sqlite", "etcd", 1)
-		s.apply().exits(phases.CodeUnsafe, "--allow-outage").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "--allow-outage").unchanged()
 		s.in.AllowOutage = true
 		s.apply().exits(0).ran("cp-1: datastore migrate --to etcd")
 		equal(s, "members", "cp-1 cp-2 cp-3", keys(s.Members))

@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
 )
 
 const goingBackIsUnfinished = "the recovery that goes back to a snapshot is not finished"
@@ -48,7 +49,7 @@ func TestEveryCommandLeadsWithAnUnfinishedRecovery(t *testing.T) {
 		simulate(t, example, func(s *site) {
 			from, _ := s.failRestore()
 			finish := "hactl cluster recover --snapshot " + from.File + " --passphrase-file 'my key' --allow-data-loss\n"
-			for code, seen := range map[phases.Code][]func() outcome{1: {s.diagnose}, 5: {s.apply, s.plan, s.repair, func() outcome {
+			for code, seen := range map[faults.Code][]func() outcome{1: {s.diagnose}, 5: {s.apply, s.plan, s.repair, func() outcome {
 				return s.reboot(cluster.RebootOptions{IfNeeded: true})
 			}, func() outcome { return s.recover(cluster.Snapshot{}) }}} {
 				for _, run := range seen {
@@ -119,7 +120,7 @@ func TestFailedRestoreNamesTheWaysOn(t *testing.T) {
 		simulate(t, example, func(s *site) {
 			from, _ := s.monday()
 			s.in.AllowDataLoss = true
-			s.failOn("cp-1", "recover --yes", phases.CodeUnsafe.Fault("it refuses", nil, "mend it"))
+			s.failOn("cp-1", "recover --yes", faults.CodeUnsafe.Fault("it refuses", nil, "mend it"))
 			seen := s.recover(from).exits(1, "run the same hactl cluster command again")
 			equal(s, "a rollback is offered", offersRollback, strings.Contains(seen.text, "--rollback"))
 		})
@@ -142,7 +143,7 @@ func TestSecondAttemptRestores(t *testing.T) {
 		s.diagnose().lacks("--allow-data-loss")
 		s.repair().exits(0).ran("cp-2: node resume")
 		s.allHave(members, "friday")
-		equal(s, "the file of the recovery", "", s.Machines["cp-2"].Disk[nodeinfo.RecoveryFile])
+		equal(s, "the file of the recovery", "", s.Machines["cp-2"].Disk[history.RecoveryFile])
 		s.recover(from).exits(0)
 		s.allHave(members, "monday")
 	})
@@ -192,8 +193,8 @@ func TestInterruptedRestoreGoesOnOnlyWithItsSnapshot(t *testing.T) {
 // leaveAsReleased replaces the files of an unfinished run by those that commit 83f4c09 leaves.
 func (s *site) leaveAsReleased(from cluster.Snapshot, lead string) {
 	for _, m := range s.Machines {
-		delete(m.Disk, nodeinfo.RecoveryFile)
-		delete(m.Disk, nodeinfo.HistoryFile)
+		delete(m.Disk, history.RecoveryFile)
+		delete(m.Disk, history.HistoryFile)
 		if m.Disk[state.UncheckedFile] != "" {
 			m.Disk[state.UncheckedFile] = "hactl cluster recover will check this node, after going back to a snapshot.\n"
 		}

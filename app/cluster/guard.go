@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/observe"
 	nodestatus "github.com/hactl/hactl/app/status"
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/health"
 )
 

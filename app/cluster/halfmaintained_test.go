@@ -7,7 +7,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/etcd/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -72,12 +73,12 @@ func TestApplyRemovesTheMarkOfARecoveryThatHasEnded(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		from := s.withOldSnapshot()
 		var mark string
-		s.After = func(string) { mark = cmp.Or(s.Machines["cp-3"].Disk[nodeinfo.RecoveryFile], mark) }
+		s.After = func(string) { mark = cmp.Or(s.Machines["cp-3"].Disk[history.RecoveryFile], mark) }
 		s.goBackTo(from).exits(0)
 		equal(s, "the recovery had a mark", true, mark != "")
-		s.Machines["cp-3"].Disk[nodeinfo.RecoveryFile] = mark
+		s.Machines["cp-3"].Disk[history.RecoveryFile] = mark
 		s.apply().exits(0)
-		equal(s, "the mark", "", s.Machines["cp-3"].Disk[nodeinfo.RecoveryFile])
+		equal(s, "the mark", "", s.Machines["cp-3"].Disk[history.RecoveryFile])
 	})
 }
 

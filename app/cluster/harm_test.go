@@ -13,12 +13,12 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/plan/verify"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
 )
 
 var seeds = flag.Uint64("seeds", 48, "number of random scenarios")
@@ -106,7 +106,7 @@ func (w *watch) judge(change string) {
 
 // report is what a user gets from a command.
 type report struct {
-	code   phases.Code
+	code   faults.Code
 	text   string
 	advice []string
 	harm   map[verify.Invariant]string
@@ -117,7 +117,7 @@ func (c *scenario) run(command string) report {
 	c.site.file = c.file.String()
 	if !c.file.has("control-plane") {
 		_, err := cluster.Load("cluster.yaml", c.dir, []byte(c.site.file))
-		return report{code: phases.CodeUsage, text: err.Error(), advice: strings.Split(err.Error(), "\n")}
+		return report{code: faults.CodeUsage, text: err.Error(), advice: strings.Split(err.Error(), "\n")}
 	}
 	in, w, began := c.input(), c.watch(command), false
 	in.Confirm = func(context.Context, *cluster.Result) error {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // recoverUntilAsleep returns the outcome of a recovery, or a failure once its machine has fallen asleep.
@@ -16,7 +16,7 @@ func (c *chronicle) recoverUntilAsleep(from cluster.Snapshot) outcome {
 		return run.outcome()
 	case <-c.fellAsleep:
 		c.sleeper = run
-		return outcome{site: c.site, code: phases.CodeFailed, text: "asleep"}
+		return outcome{site: c.site, code: faults.CodeFailed, text: "asleep"}
 	}
 }
 
@@ -45,8 +45,8 @@ func (c *chronicle) wakeIfOvertaken(run *backgroundRun) {
 	changes := c.Changes
 	seen := run.wake(c.random.IntN(2) == 0)
 	c.notef("# an earlier run wakes up: exit code %d\n%s\n%s", seen.code, strings.Join(c.Changes, "\n"), seen.text)
-	knows := seen.code == phases.CodeUnsafe && strings.Contains(seen.text, "overtaken")
-	cannotKnow := seen.code == phases.CodeFailed && len(c.membersThat(isOff)) > 0 // its control planes may all be off
+	knows := seen.code == faults.CodeUnsafe && strings.Contains(seen.text, "overtaken")
+	cannotKnow := seen.code == faults.CodeFailed && len(c.membersThat(isOff)) > 0 // its control planes may all be off
 	if !knows && !cannotKnow || run.hasChanged() {
 		c.failf("a run that was overtaken has not stopped")
 	}

@@ -15,9 +15,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 // dataset is what an operator has chosen: the data of an etcd cluster, with all writes that it has acknowledged.
@@ -63,7 +64,7 @@ func (c *chronicle) membersThat(holds func(*clustertest.Machine) bool) []string 
 	return slices.DeleteFunc(slices.Clone(c.members), func(name string) bool { return !holds(c.Machines[name]) })
 }
 
-func runOf(m *clustertest.Machine) string { return began.FindString(m.Disk[nodeinfo.RecoveryFile]) }
+func runOf(m *clustertest.Machine) string { return began.FindString(m.Disk[history.RecoveryFile]) }
 
 func isOff(m *clustertest.Machine) bool { return m.Off }
 
@@ -268,7 +269,7 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 	switch {
 	case len(startedTwice) > 0 && !strings.Contains(seen.text, "may have run twice"):
 		c.failf("the recovery runs pods twice: %q", startedTwice)
-	case seen.code == phases.CodeUnsafe && hasBegun:
+	case seen.code == faults.CodeUnsafe && hasBegun:
 		c.failf("a refusal has changed something")
 	case len(wanted) == 0 && (hasBegun || seen.code == 0):
 		c.failf("hactl has chosen between sides")
@@ -355,7 +356,7 @@ func (c *chronicle) checkFirstAdvice() []commandLine {
 	}}
 	name := pick(c.random, slices.Sorted(maps.Keys(others)))
 	seen := others[name]()
-	if named := c.offers(seen.text); seen.code != phases.CodeUnsafe || len(c.Changes) > 0 || fmt.Sprint(named) != fmt.Sprint(offers) {
+	if named := c.offers(seen.text); seen.code != faults.CodeUnsafe || len(c.Changes) > 0 || fmt.Sprint(named) != fmt.Sprint(offers) {
 		c.failf("%s does not lead with the recovery: exit code %d after %q\n%s", name, seen.code, c.Changes, seen.text)
 	}
 	return offers

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestAdviceToIgnoreACheckWorksOnARunningNode(t *testing.T) {
@@ -31,7 +31,7 @@ func TestAdviceToIgnoreACheckWorksOnARunningNode(t *testing.T) {
 						return nil
 					}
 					const fix = "or, if this is intentional: " + flag + "=SystemVerification"
-					return phases.CodePreflight.Fault("the kernel is too old", nil, fix)
+					return faults.CodePreflight.Fault("the kernel is too old", nil, fix)
 				}
 				if o := s.apply(); o.code == 0 || !strings.Contains(o.text, "ignorePreflightErrors: [SystemVerification]") {
 					s.Fatalf("exit code %d:\n%s", o.code, o.text)

@@ -13,19 +13,19 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/wire"
-	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // Imported is the result of Import.
@@ -48,10 +48,10 @@ func (r *Imported) Text(w io.Writer) error {
 // contacts no other host: their addresses come from kubelets, and the user has not seen them yet.
 func Import(ctx context.Context, access fleet.Options, destination string, o SSHOptions) (*Imported, error) {
 	if !spec.IsDestination(destination) {
-		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%q is not an SSH destination", destination), nil, "write [USER@]HOST")
+		return nil, faults.CodeUsage.Fault(fmt.Sprintf("%q is not an SSH destination", destination), nil, "write [USER@]HOST")
 	}
 	if spec.HasPort(destination) {
-		return nil, phases.CodeUsage.Fault("ssh takes a port only in a URL", nil, "write ssh://"+destination)
+		return nil, faults.CodeUsage.Fault("ssh takes a port only in a URL", nil, "write ssh://"+destination)
 	}
 	f, err := fleet.Connect(ctx, []spec.Host{{Name: destination, Destination: destination}}, access)
 	if err != nil {
@@ -83,7 +83,7 @@ func Import(ctx context.Context, access fleet.Options, destination string, o SSH
 	}
 	named, err := spec.CheckImported("the file", []byte(r.Config))
 	if len(named) > 1 || len(named) == 1 && named[0] != o.ConfigFile {
-		return nil, failure.On(destination, phases.CodeUnsafe.Fault("its answers name files of this machine, which hactl never records",
+		return nil, failure.On(destination, faults.CodeUnsafe.Fault("its answers name files of this machine, which hactl never records",
 			errors.New(textfile.Foreign(strings.Join(named, ", "))), "find out who has changed "+spec.RecordFile, "then import from another control plane"))
 	}
 	if err != nil {

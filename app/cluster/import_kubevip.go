@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
-	"github.com/hactl/hactl/internal/kubevip"
+	"github.com/hactl/hactl/app/cluster/advice"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/lb/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/health"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 )
 
 func TestImportedFileOnlyInstallsHactl(t *testing.T) {

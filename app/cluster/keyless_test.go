@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/plan"
 	"github.com/hactl/hactl/internal/defaults"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 const (
@@ -179,7 +179,7 @@ func TestUpgradeNeedsNoRecipient(t *testing.T) {
 		s.apply().exits(0)
 		s.edit("v1.37.1", "v1.37.2")
 		s.Machines["cp-1"].Disks.EncryptedData = true
-		s.apply().exits(phases.CodeUsage, "from an encrypted disk to a plain one", "--recipient", "--no-snapshot").unchanged()
+		s.apply().exits(faults.CodeUsage, "from an encrypted disk to a plain one", "--recipient", "--no-snapshot").unchanged()
 		s.Machines["cp-1"].Disks.EncryptedSnapshots = true
 		s.apply().exits(0).ran("cp-1: etcd snapshot save --keyless", "cp-1: upgrade apply v1.37.2")
 	})

@@ -14,11 +14,11 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/shell"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/shell"
 )
 
 // User is whom a kubeconfig is for.
@@ -74,7 +74,7 @@ func issue(ctx context.Context, in Input, u User, store func(*clientcmdapi.Confi
 		return "", err
 	}
 	defer f.Close()
-	if fault := in.unreachable(f, phases.CodeFailed); fault != nil {
+	if fault := in.unreachable(f, faults.CodeFailed); fault != nil {
 		return "", fault
 	}
 	args := append([]string{"kubeconfig", "user", "--validity-period", u.Validity.String()}, u.Flags()...)

@@ -13,12 +13,12 @@ import (
 
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/remote/ssh"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/shell"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // tunnelEnd is where an SSH tunnel to the endpoint listens. A cluster on the operator's machine may have port 6443.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func (s *site) replaceKubeVIPManifests(manifest string) {
@@ -38,7 +38,7 @@ func TestKubeVIPIsCopiedFromAHostWhereItWorks(t *testing.T) {
 		s.createWithKubeVIP()
 		s.Machines["cp-1"].KubeVIPExits = true
 		s.add("cp-4", "control-plane")
-		s.apply().exits(phases.CodeUnsafe, "hactl cluster ssh cp-2 -- cat "+clustertest.KubeVIPFile).unchanged()
+		s.apply().exits(faults.CodeUnsafe, "hactl cluster ssh cp-2 -- cat "+clustertest.KubeVIPFile).unchanged()
 	})
 }
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 const kubeVIPEntry = "{from: kube-vip.yaml, to: " + clustertest.KubeVIPFile + ", role: control-plane}"
@@ -45,17 +45,17 @@ func TestFailingKubeVIPIsNamed(t *testing.T) {
 
 		s.Machines["cp-2"].KubeVIPExits = true
 		s.Machines["cp-3"].KubeVIPExits = true
-		s.diagnose().exits(phases.CodeFailed, "kube-vip on cp-2: keeps exiting", "no failover is possible")
+		s.diagnose().exits(faults.CodeFailed, "kube-vip on cp-2: keeps exiting", "no failover is possible")
 
 		s.Machines["cp-1"].KubeVIPExits = true
 		for _, dryRun := range []bool{true, false} {
-			s.repairWith(s.input(), dryRun).exits(phases.CodeFailed, "the control-plane endpoint", "kube-vip holds this address")
+			s.repairWith(s.input(), dryRun).exits(faults.CodeFailed, "the control-plane endpoint", "kube-vip holds this address")
 		}
 
 		for _, m := range s.Machines {
 			delete(m.Disk, clustertest.KubeVIPFile)
 		}
-		s.repairWith(s.input(), true).exits(phases.CodeFailed, "the control-plane endpoint", "refused").lacks("kube-vip holds")
+		s.repairWith(s.input(), true).exits(faults.CodeFailed, "the control-plane endpoint", "refused").lacks("kube-vip holds")
 
 		for _, m := range s.Machines {
 			m.KubeVIPExits = false
@@ -70,7 +70,7 @@ func TestFailingKubeVIPIsNamed(t *testing.T) {
 func TestNewControlPlaneGetsKubeVIP(t *testing.T) {
 	for name, fix := range map[string]func(*site, outcome){
 		"AsAdvised": func(s *site, o outcome) {
-			o.exits(phases.CodeUnsafe, "hactl cluster ssh cp-1 -- cat "+clustertest.KubeVIPFile+" > kube-vip.yaml", kubeVIPEntry)
+			o.exits(faults.CodeUnsafe, "hactl cluster ssh cp-1 -- cat "+clustertest.KubeVIPFile+" > kube-vip.yaml", kubeVIPEntry)
 			s.writeLocal("kube-vip.yaml", s.Machines["cp-1"].Disk[clustertest.KubeVIPFile])
 			s.set("Hosts", "files: ["+kubeVIPEntry+"]")
 		},
@@ -87,7 +87,7 @@ func TestNewControlPlaneGetsKubeVIP(t *testing.T) {
 					s.markAbsent(fmt.Sprint("cp-", i))
 					s.add(fmt.Sprint("cp-", i+3), "control-plane")
 				}
-				refused := s.apply().exits(phases.CodeUnsafe, "cp-4", "it would go without kube-vip")
+				refused := s.apply().exits(faults.CodeUnsafe, "cp-4", "it would go without kube-vip")
 				s.unchanged()
 				fix(s, refused)
 				s.After = func(change string) {
@@ -108,7 +108,7 @@ func TestControlPlaneWithoutKubeVIP(t *testing.T) {
 		s.add("worker-2", "worker")
 		s.apply().exits(0)
 		s.add("cp-4", "control-plane")
-		s.apply().exits(phases.CodeUnsafe, "--allow-outage").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "--allow-outage").unchanged()
 		s.in.AllowOutage = true
 		s.apply().exits(0, "cp-4 gets no kube-vip")
 		s.diagnose().exits(0, "cp-4      -           missing")

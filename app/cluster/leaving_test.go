@@ -3,10 +3,10 @@ package cluster_test
 import (
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
 )
 
 func TestLastControlPlaneStaysUntilItsSuccessorIsUp(t *testing.T) {
@@ -17,7 +17,7 @@ func TestLastControlPlaneStaysUntilItsSuccessorIsUp(t *testing.T) {
 		s.markAbsent("cp-1")
 		s.plan().exits(0)
 		s.powerOff("cp-2")
-		s.plan().exits(phases.CodeUnsafe, "cp-1", "no other control plane can take over")
+		s.plan().exits(faults.CodeUnsafe, "cp-1", "no other control plane can take over")
 	})
 }
 
@@ -78,7 +78,7 @@ func TestResetRemovesWhatARecoveryHasLeftOnAnEtcdHost(t *testing.T) {
 		delete(m.Disk, plan.EtcdUnit)
 		m.Disk[data] = "data"
 		s.powerOff("etcd-1", "etcd-2")
-		s.reset().exits(phases.CodeFailed, "etcd-1 does not answer")
+		s.reset().exits(faults.CodeFailed, "etcd-1 does not answer")
 		equal(s, "what is left", "", m.Disk[state.UnitBeforeRecovery]+m.Disk[data])
 	})
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/internal/lifetest"
+	"github.com/hactl/hactl/app/cluster/plan/view"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/testing/lifetest"
 )
 
 var simulatedSite = lifetest.Site{

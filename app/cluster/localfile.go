@@ -7,14 +7,14 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // checkNew refuses a path that exists, before any work is done.
 func checkNew(name string) error {
 	if _, err := os.Lstat(name); err == nil {
-		return phases.CodeUsage.Fault(name+" already exists", nil, "remove it, or choose another name")
+		return faults.CodeUsage.Fault(name+" already exists", nil, "remove it, or choose another name")
 	}
 	return nil
 }

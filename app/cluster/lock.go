@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 

@@ -11,12 +11,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // Limits of a log.
@@ -96,10 +96,10 @@ func Logs(ctx context.Context, in Input, o LogOptions, show func(line string)) e
 		name = "kube-" + name
 	}
 	if possible := Components(in.Spec, o.Host); !slices.Contains(possible, name) {
-		return phases.CodeUsage.Fault(fmt.Sprintf("such a host has no component %.80q", o.Component), nil, "name one of these: "+strings.Join(possible, ", "))
+		return faults.CodeUsage.Fault(fmt.Sprintf("such a host has no component %.80q", o.Component), nil, "name one of these: "+strings.Join(possible, ", "))
 	}
 	if o.Lines < 1 || o.Lines > MaxLogLines {
-		return phases.CodeUsage.Fault(fmt.Sprintf("--lines must be from 1 to %d", MaxLogLines), nil)
+		return faults.CodeUsage.Fault(fmt.Sprintf("--lines must be from 1 to %d", MaxLogLines), nil)
 	}
 	h, conn, err := in.dialFirst(ctx, o.Host)
 	if err != nil {
@@ -122,9 +122,9 @@ func Logs(ctx context.Context, in Input, o LogOptions, show func(line string)) e
 	case o.Follow && ctx.Err() != nil:
 		return nil
 	case err == nil && code != 0:
-		err = phases.CodeFailed.Fault("cannot read the log of "+name, errors.New(textfile.Foreign(stderr.String())))
+		err = faults.CodeFailed.Fault("cannot read the log of "+name, errors.New(textfile.Foreign(stderr.String())))
 	case err == nil && lines.count == 0:
-		err = phases.CodeFailed.Fault("it has no log of "+name, nil, "see whether it should run there, and why it does not: hactl cluster status")
+		err = faults.CodeFailed.Fault("it has no log of "+name, nil, "see whether it should run there, and why it does not: hactl cluster status")
 	}
 	return failure.On(h.Name, err)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 )
 
 // failWith makes a host's commands with that word fail.

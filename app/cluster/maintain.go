@@ -4,16 +4,16 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // Renew renews "all" certificates, or the CA with that name.
@@ -32,7 +32,7 @@ func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 // snapshot is newer.
 func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 	if in.Rollback && from.File != "" {
-		return nil, phases.CodeUsage.Fault("--rollback restores no snapshot", nil, "leave out --snapshot, or --rollback")
+		return nil, faults.CodeUsage.Fault("--rollback restores no snapshot", nil, "leave out --snapshot, or --rollback")
 	}
 	in.Access.Hurries = true
 	in.Access.Recovers = true
@@ -93,7 +93,7 @@ func Reset(ctx context.Context, in Input) (*Result, error) {
 	return in.change(ctx, operation{
 		minority:    true,
 		destroys:    true,
-		unreachable: phases.CodeFailed,
+		unreachable: faults.CodeFailed,
 		plan:        func(s *view.State) (*step.Plan, error) { return plan.Reset(in.Spec, s, in.Options) },
 	})
 }

@@ -9,10 +9,10 @@ import (
 
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 // maintenancePlan returns what a command shows before it asks.
@@ -49,7 +49,7 @@ func TestMaintenanceThatNeedsTheAPIRefusesWithoutIt(t *testing.T) {
 				s.apply().exits(0)
 				s.editByHand("cp-2")
 				s.expireAllPlanes()
-				run(s).exits(phases.CodeUnsafe, "no control plane can reach the cluster's API").unchanged()
+				run(s).exits(faults.CodeUnsafe, "no control plane can reach the cluster's API").unchanged()
 			})
 		})
 	}
@@ -70,7 +70,7 @@ func TestControlPlaneWithoutABootIDIsNotRebooted(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
 		s.Machines["cp-2"].Lie = func(f *nodeinfo.Facts) { f.BootID = "" }
-		s.rebootAll().exits(phases.CodeUnsafe, "cp-2: it reports no valid boot ID").unchanged()
+		s.rebootAll().exits(faults.CodeUnsafe, "cp-2: it reports no valid boot ID").unchanged()
 	})
 }
 
@@ -125,7 +125,7 @@ func TestRepairOfObjectsFollowsTheFile(t *testing.T) {
 		s.set("Hosts", "software: {flannel: v0.28.9}")
 		s.apply().exits(0)
 		s.Damage = []nodeinfo.Damage{lostObject("DaemonSet kube-system/kube-proxy", "kube-proxy")}
-		s.repairWith(s.input(), true).exits(phases.CodeFailed, "--without coredns", "--software flannel=v0.28.9")
+		s.repairWith(s.input(), true).exits(faults.CodeFailed, "--without coredns", "--software flannel=v0.28.9")
 		s.repair().exits(0).neverRan("cp-2")
 	})
 }
@@ -134,10 +134,10 @@ func TestRepairNamesHostsThatAreNotInService(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
 		s.add("worker-2", "worker")
-		s.repair().exits(phases.CodeFailed, "worker-2 is not in service", "hactl cluster apply").lacks("--lost").unchanged()
+		s.repair().exits(faults.CodeFailed, "worker-2 is not in service", "hactl cluster apply").lacks("--lost").unchanged()
 		s.wipe("cp-3")
 		delete(s.Nodes, "cp-3") // etcd still lists it
-		s.repair().exits(phases.CodeFailed, "if it was reinstalled: hactl cluster apply --lost cp-3").unchanged()
+		s.repair().exits(faults.CodeFailed, "if it was reinstalled: hactl cluster apply --lost cp-3").unchanged()
 	})
 }
 
@@ -194,7 +194,7 @@ func TestRenewalWaitsForTheControlPlaneOnlyIfAllOfItAnswers(t *testing.T) {
 		s.expireAllPlanes()
 		s.maintenancePlan(renew).exits(0, wait)
 		s.powerOff("cp-3")
-		s.maintenancePlan(renew).exits(phases.CodeFailed, "hactl certs renew all").lacks(wait)
+		s.maintenancePlan(renew).exits(faults.CodeFailed, "hactl certs renew all").lacks(wait)
 	})
 }
 
@@ -203,7 +203,7 @@ func TestInterruptedRotationContinuesWhereItStopped(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
 		s.failOn("cp-2", "certs rotate-ca", errInjected)
-		s.rotateCA(allKeys).exits(phases.CodeFailed)
+		s.rotateCA(allKeys).exits(faults.CodeFailed)
 		s.Before = nil
 		s.rotateCA(certs.RotateInput{}).exits(0)
 		first, _, _ := strings.Cut(s.Changes[0], ":")

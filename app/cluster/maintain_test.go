@@ -6,9 +6,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -116,7 +117,7 @@ func TestRecoveryThatHasOutlivedItsOperatorIsFinished(t *testing.T) {
 			equal(s, "members", members, keys(s.Members))
 			equal(s, "checks", 1, len(s.Checked))
 			equal(s, "files", clustertest.RenewalTimer+" "+clustertest.SnapshotTimer+" /usr/local/bin/hactl "+
-				nodeinfo.HistoryFile+" "+spec.RecordFile, keys(filesOf(s.Machines["cp-1"])))
+				history.HistoryFile+" "+spec.RecordFile, keys(filesOf(s.Machines["cp-1"])))
 			s.recover(from).exits(5, "the cluster has a quorum").unchanged()
 		})
 	}
@@ -135,7 +136,7 @@ func TestRecoverFromASnapshot(t *testing.T) {
 		equal(s, "a token that ends soon", true, strings.Contains(strings.Join(s.Changes, " "), "--token-ttl 10m0s"))
 		equal(s, "pinned", true, strings.Contains(strings.Join(s.Changes, " "), "--ca-cert-hash sha256:ab"))
 		equal(s, "files", clustertest.RenewalTimer+" "+clustertest.SnapshotTimer+" /usr/local/bin/hactl "+
-			nodeinfo.HistoryFile+" "+spec.RecordFile, keys(filesOf(s.Machines["cp-1"])))
+			history.HistoryFile+" "+spec.RecordFile, keys(filesOf(s.Machines["cp-1"])))
 		s.apply().exits(0, "Nothing to do")
 	})
 }

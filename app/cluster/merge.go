@@ -13,13 +13,13 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/cluster/internal/export"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/export"
+	"github.com/hactl/hactl/app/cluster/plan/view"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/shell"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/shell"
 )
 
 // Merged is the result of MergeKubeconfig.
@@ -81,10 +81,10 @@ func (r *Merged) merge(issued *clientcmdapi.Config) (*clientcmdapi.Cluster, erro
 	files := clientcmd.NewDefaultPathOptions()
 	own, err := files.GetStartingConfig()
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("cannot read your kubeconfig", errors.New(textfile.Foreign(err.Error())), "correct it, or name another in KUBECONFIG")
+		return nil, faults.CodeUsage.Fault("cannot read your kubeconfig", errors.New(textfile.Foreign(err.Error())), "correct it, or name another in KUBECONFIG")
 	}
 	if takenByOther(own, name, cluster) {
-		return nil, phases.CodeUnsafe.Fault("your kubeconfig uses the name "+name+" for another cluster", nil, "choose another one: --context NAME")
+		return nil, faults.CodeUnsafe.Fault("your kubeconfig uses the name "+name+" for another cluster", nil, "choose another one: --context NAME")
 	}
 	// Entries that exist keep their other settings, such as a proxy or a namespace, and their file.
 	entry := cmp.Or(own.Clusters[name], clientcmdapi.NewCluster())
@@ -102,7 +102,7 @@ func (r *Merged) merge(issued *clientcmdapi.Config) (*clientcmdapi.Cluster, erro
 	r.File = cmp.Or(login.LocationOfOrigin, files.GetDefaultFilename())
 	r.Current = own.CurrentContext == name
 	if err := makePrivate(r.File); err != nil {
-		return nil, phases.CodeUnsafe.Fault("other users may read "+r.File+", which would get your key", err,
+		return nil, faults.CodeUnsafe.Fault("other users may read "+r.File+", which would get your key", err,
 			"name a file of your own in KUBECONFIG")
 	}
 	if err := clientcmd.ModifyConfig(files, *own, false); err != nil {

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/release"
 )
 
 var newEtcdHosts = []string{"etcd-1", "etcd-2", "etcd-3"}

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/ranges"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/ranges"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 //go:embed new.yaml
@@ -52,7 +52,7 @@ func New(in NewInput) (*Imported, error) {
 	}
 	in.Version = "v" + strings.TrimPrefix(cmp.Or(in.Version, release.Default().NewestPatch()), "v")
 	if !releaseVersion.MatchString(in.Version) {
-		return nil, phases.CodeUsage.Fault("--kubernetes-version is not an exact version", nil, "write one such as "+release.Default().Version)
+		return nil, faults.CodeUsage.Fault("--kubernetes-version is not an exact version", nil, "write one such as "+release.Default().Version)
 	}
 	workers := len(hosts) - in.ControlPlanes
 	fewWorkers := workers == 0 || workers == 1 && in.ControlPlanes > 1
@@ -99,7 +99,7 @@ func (in *NewInput) chooseRanges(hosts []newHost) (pods, services netip.Prefix) 
 
 func (in *NewInput) hosts() (list []newHost, _ error) {
 	if in.ControlPlanes < 1 || in.ControlPlanes > len(in.Hosts) {
-		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%d hosts cannot have %d control planes", len(in.Hosts), in.ControlPlanes), nil,
+		return nil, faults.CodeUsage.Fault(fmt.Sprintf("%d hosts cannot have %d control planes", len(in.Hosts), in.ControlPlanes), nil,
 			"list the hosts as arguments, the control planes first")
 	}
 	for i, given := range in.Hosts {
@@ -116,7 +116,7 @@ func (in *NewInput) hosts() (list []newHost, _ error) {
 		}
 		address, err := netip.ParseAddr(rest)
 		if err != nil || !spec.IsName(h.Name) || hasUser && user != "" && !spec.IsDestination(user) {
-			return nil, phases.CodeUsage.Fault(fmt.Sprintf("%.80q is not [NAME=][USER@]ADDRESS", given), nil,
+			return nil, faults.CodeUsage.Fault(fmt.Sprintf("%.80q is not [NAME=][USER@]ADDRESS", given), nil,
 				"give the IP address at which the other hosts reach it, such as cp-1=admin@10.0.0.11")
 		}
 		h.Address = address
@@ -138,17 +138,17 @@ func (in *NewInput) chooseEndpoint() error {
 	case in.VirtualIP != "":
 		address, _, err := config.ParseVirtualIP(in.VirtualIP)
 		if err != nil {
-			return phases.CodeUsage.Fault("--virtual-ip is not an address", err, "write one such as 10.0.0.100/24")
+			return faults.CodeUsage.Fault("--virtual-ip is not an address", err, "write one such as 10.0.0.100/24")
 		}
 		endpoint, err := config.ParseHostPort(cmp.Or(in.Endpoint, netip.AddrPortFrom(address, config.BalancerPort).String()))
 		if other, isAddress := netip.ParseAddr(endpoint.Host); err != nil || isAddress == nil && other != address {
-			return phases.CodeUsage.Fault("with --virtual-ip, --control-plane-endpoint must be a DNS name for that address", err,
+			return faults.CodeUsage.Fault("with --virtual-ip, --control-plane-endpoint must be a DNS name for that address", err,
 				"write one such as api.example.com, or leave it out")
 		}
 		endpoint.Port = cmp.Or(endpoint.Port, config.BalancerPort)
 		in.Endpoint = endpoint.String()
 	case in.Endpoint == "" && in.ControlPlanes > 1:
-		return phases.CodeUsage.Fault("several control planes need one address that leads to all of them", nil,
+		return faults.CodeUsage.Fault("several control planes need one address that leads to all of them", nil,
 			"name a free one in their network: --virtual-ip 10.0.0.100/24", "or that of your load balancer: --control-plane-endpoint HOST:PORT",
 			"or do with one: --control-planes 1")
 	}

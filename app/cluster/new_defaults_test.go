@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/kubeadmtest"
-	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
 )
 
 func TestExamplesEncryptSecrets(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestNewFileMakesACluster(t *testing.T) {
@@ -62,7 +62,7 @@ func TestNewRefuses(t *testing.T) {
 		"is also used":               {Hosts: append(one, one...)},
 	} {
 		_, err := cluster.New(in)
-		if err == nil || app.Explain(err).Code != phases.CodeUsage || !strings.Contains(app.Explain(err).String(), want) {
+		if err == nil || app.Explain(err).Code != faults.CodeUsage || !strings.Contains(app.Explain(err).String(), want) {
 			t.Errorf("want %q, got %v", want, err)
 		}
 	}
@@ -89,7 +89,7 @@ users: [{name: c, user: {client-certificate-data: Q0E=, client-key-data: KEY}}]`
 		}
 		noError(s, merge("", "b2xk"))
 		noError(s, merge("", "bmV3"))
-		s.saw(nil, merge("work", "bmV3")).exits(phases.CodeUnsafe, "--context")
+		s.saw(nil, merge("work", "bmV3")).exits(faults.CodeUnsafe, "--context")
 		merged, err := clientcmd.LoadFromFile(file)
 		noError(s, err)
 		equal(s, "contexts", "hactl-10.0.0.100 work", keys(merged.Contexts))

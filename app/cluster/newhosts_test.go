@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 func (s *site) setPlaneDefaults(fields string) {
@@ -58,7 +58,7 @@ func TestNewHostThatSkipsItsPreflightMayBeSmall(t *testing.T) {
 	simulate(t, "single", func(s *site) {
 		s.input()
 		s.Machines["cp-1"].Resources = nodeinfo.Resources{CPUs: 1, MemoryMiB: 960}
-		s.apply().exits(phases.CodePreflight, "memory: 960").unchanged()
+		s.apply().exits(faults.CodePreflight, "memory: 960").unchanged()
 		s.setPlaneDefaults("skipPhases: [preflight]")
 		s.apply().exits(0)
 	})
@@ -68,13 +68,13 @@ func TestClockOfANewHost(t *testing.T) {
 	for _, c := range []struct {
 		host    string
 		ahead   time.Duration
-		code    phases.Code
+		code    faults.Code
 		isNamed bool
 	}{
 		{"cp-2", 3 * time.Second, 0, false},
 		{"cp-2", 30 * time.Second, 0, true},
 		{"worker-1", 2 * time.Minute, 0, true},
-		{"worker-1", -10 * time.Minute, phases.CodePreflight, true},
+		{"worker-1", -10 * time.Minute, faults.CodePreflight, true},
 	} {
 		simulate(t, "stacked", func(s *site) {
 			s.input()
@@ -124,7 +124,7 @@ func TestClockOfTheHostThatReplacesTheOnlyControlPlane(t *testing.T) {
 		s.add("cp-4", "control-plane")
 		s.input()
 		s.Machines["cp-4"].ClockAhead = time.Hour
-		s.plan().exits(phases.CodePreflight, "cp-4: its clock differs")
+		s.plan().exits(faults.CodePreflight, "cp-4: its clock differs")
 	})
 }
 
@@ -223,7 +223,7 @@ func TestOnlyNewHostsGetNewPatches(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
 		s.setPlaneDefaults("patches: {directory: /etc/patches}")
-		s.apply().exits(phases.CodeFailed, "cp-2 has other patches", "hactl upgrade node --patches /etc/patches")
+		s.apply().exits(faults.CodeFailed, "cp-2 has other patches", "hactl upgrade node --patches /etc/patches")
 	})
 }
 

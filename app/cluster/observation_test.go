@@ -8,17 +8,17 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
 )
 
 func TestOtherPortOfTheAPIServersIsRefused(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
 		s.file += "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\nlocalAPIEndpoint: {bindPort: 6444}\n"
-		s.apply().exits(phases.CodeUsage, "has the port 6443, which cannot change", "bindPort: 6443").unchanged()
+		s.apply().exits(faults.CodeUsage, "has the port 6443, which cannot change", "bindPort: 6443").unchanged()
 	})
 }
 
@@ -35,7 +35,7 @@ func TestStatusOfAHealthyClusterAsksEachHostOnce(t *testing.T) {
 
 // Only the hosts of etcd can tell whether an earlier recovery is unfinished.
 func TestRecoveryNeedsTheMarksOfTheMembersOnly(t *testing.T) {
-	for host, code := range map[string]phases.Code{"cp-3": phases.CodeFailed, "worker-1": 0} {
+	for host, code := range map[string]faults.Code{"cp-3": faults.CodeFailed, "worker-1": 0} {
 		simulate(t, "stacked", func(s *site) {
 			s.apply().exits(0)
 			s.powerOff("cp-1", "cp-2")

@@ -3,7 +3,7 @@ package cluster_test
 import (
 	"testing"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestRebootRefusesTheHostsOfAnotherCluster(t *testing.T) {
@@ -19,7 +19,7 @@ func TestRebootRefusesTheHostsOfAnotherCluster(t *testing.T) {
 			simulate(t, "stacked", func(s *site) {
 				s.apply().exits(0)
 				c.mistake(s)
-				s.rebootAll().exits(phases.CodeUnsafe, c.says).unchanged()
+				s.rebootAll().exits(faults.CodeUnsafe, c.says).unchanged()
 			})
 		})
 	}
@@ -32,7 +32,7 @@ func TestWorkersIdentifyAClusterWithoutControlPlanes(t *testing.T) {
 			s.wipe(name)
 		}
 		s.edit("10.0.0.100", "10.0.0.101")
-		s.reset().exits(phases.CodeUnsafe, "has the endpoint 10.0.0.100:16443").unchanged()
+		s.reset().exits(faults.CodeUnsafe, "has the endpoint 10.0.0.100:16443").unchanged()
 	})
 }
 
@@ -41,6 +41,6 @@ func TestCreationWaitsForItsOnlyControlPlane(t *testing.T) {
 	simulate(t, "drain-checks", func(s *site) {
 		s.input()
 		s.powerOff("cp-1")
-		s.plan().exits(phases.CodeUnsafe, "cp-1").unchanged()
+		s.plan().exits(faults.CodeUnsafe, "cp-1").unchanged()
 	})
 }

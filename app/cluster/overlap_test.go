@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // busyUntil makes a host repeat its preparation, as if it were slow, and returns when each command began.
@@ -45,7 +45,7 @@ func TestSlowHostDelaysOnlyItself(t *testing.T) {
 func TestSlowHostFails(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.busyUntil("cp-3", time.Minute, errors.New("the disk is full"))
-		s.apply().exits(phases.CodeFailed, "the disk is full")
+		s.apply().exits(faults.CodeFailed, "the disk is full")
 		s.neverRan("cp-3: hactl join")
 		if !slices.ContainsFunc(s.Changes, func(c string) bool { return strings.Contains(c, "token delete") }) {
 			t.Error("the token is left")
@@ -65,7 +65,7 @@ func TestFailedRunBeginsNoEmptyStage(t *testing.T) {
 				stages = append(stages, e.Step)
 			}
 		}
-		s.saw(cluster.Apply(s.Context(), in)).exits(phases.CodeFailed, "the disk is full")
+		s.saw(cluster.Apply(s.Context(), in)).exits(faults.CodeFailed, "the disk is full")
 		if len(stages) == 0 || slices.Contains(stages, "delete token") {
 			t.Errorf("without a token, these stages began: %q", stages)
 		}

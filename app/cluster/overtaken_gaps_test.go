@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
 )
 
 // asleepAtTheQuestion starts a command whose machine falls asleep while it asks whether to run the plan.
@@ -121,7 +121,7 @@ func TestLateChangeEndsAPlanFromBeforeIt(t *testing.T) {
 		}
 		seen := s.saw(s.applying(second))
 		first.outcome()
-		seen.exits(phases.CodeUnsafe, "overtaken")
+		seen.exits(faults.CodeUnsafe, "overtaken")
 	})
 }
 
@@ -207,7 +207,7 @@ func TestRunThatCannotFindOutAdvisesOnlyStatus(t *testing.T) {
 		s.in.AllowDataLoss = false
 		asColleague(s.rollBack).exits(0)
 		run.operator.Offline = true
-		run.wake(false).exits(phases.CodeFailed, "cannot find out").lacks("same", "hactl cluster recover")
+		run.wake(false).exits(faults.CodeFailed, "cannot find out").lacks("same", "hactl cluster recover")
 	})
 }
 

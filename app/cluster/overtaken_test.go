@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
 )
 
 // backgroundRun is a command on another operator's machine.
@@ -116,7 +116,7 @@ func asColleague(command func() outcome) outcome {
 func (run *backgroundRun) stopsAsOvertaken(keepsLinks bool) {
 	s := run.site
 	s.Helper()
-	seen := run.wake(keepsLinks).exits(phases.CodeUnsafe, "this run was overtaken by bob@", " on 2000-01-01 ")
+	seen := run.wake(keepsLinks).exits(faults.CodeUnsafe, "this run was overtaken by bob@", " on 2000-01-01 ")
 	seen.unchanged()
 	equal(s, "it has changed a file", false, run.hasChanged())
 	equal(s, "its advice", []string{"hactl cluster status"}, regexp.MustCompile(`hactl .*|--\w.*`).FindAllString(seen.text, -1))
@@ -185,7 +185,7 @@ func TestRunWaitsForAColleagueWhoOnlyLooks(t *testing.T) {
 			s.unchanged()
 			return errInjected
 		}
-		s.saw(s.applying(colleague)).exits(phases.CodeFailed)
+		s.saw(s.applying(colleague)).exits(faults.CodeFailed)
 		run.outcome().exits(0)
 	})
 }
@@ -215,7 +215,7 @@ func TestRunThatCannotFindOutChangesNothing(t *testing.T) {
 				run := s.asleepAt(at("cp-3: .*node refresh"), longJobs["Reconfigure"].prepare(s))
 				hide(s, "cp-1")
 				hide(s, "cp-2")
-				run.wake(false).exits(phases.CodeFailed, "cannot find out whether another run", "hactl cluster status")
+				run.wake(false).exits(faults.CodeFailed, "cannot find out whether another run", "hactl cluster status")
 				equal(s, "it has changed something", false, run.hasChanged())
 			})
 		})
@@ -248,7 +248,7 @@ func TestWorkerStopsOnlyItsOwnPartOfARecovery(t *testing.T) {
 			}
 			return nil
 		}
-		s.goBackTo(from).exits(phases.CodeFailed, "worker-1", "overtaken there by eve")
+		s.goBackTo(from).exits(faults.CodeFailed, "worker-1", "overtaken there by eve")
 		s.allHave(planes, "old")
 	})
 }

@@ -9,8 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 var (
@@ -125,10 +124,10 @@ func TestPasteCheckFindsWhatWouldFail(t *testing.T) {
 func TestRewordingChangesNoHostCommandOrCode(t *testing.T) {
 	for _, text := range []string{"see why", "there", "on cp-2", "on another control plane"} {
 		simulate(t, "stacked", func(s *site) {
-			s.failOn("worker-1", "join", phases.CodeUnsafe.Fault(text, nil, text+": journalctl").With(
-				nodeinfo.Here.Run(text, "dmesg | tail"),
-				nodeinfo.OtherControlPlane.Run(text, "hactl node remove worker-1"),
-				nodeinfo.RemoveLost(text, "cp-2")))
+			s.failOn("worker-1", "join", faults.CodeUnsafe.Fault(text, nil, text+": journalctl").With(
+				faults.Here.Run(text, "dmesg | tail"),
+				faults.OtherControlPlane.Run(text, "hactl node remove worker-1"),
+				faults.RemoveLost(text, "cp-2")))
 			said := "worker-1 says: " + text + ": "
 			s.apply().exits(5,
 				said+"journalctl\n",

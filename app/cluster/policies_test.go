@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/netpolicy"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/addons/netpolicy"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func (s *site) hasPolicies(state netpolicy.State, mode netpolicy.Mode) {
@@ -35,8 +35,8 @@ func TestNewClusterEnforcesPolicies(t *testing.T) {
 
 func TestControllerThatCannotBePulledStopsACreation(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.failOn("cp-1", "config images pull --image=docker.io/cloudnativelabs/", phases.CodePreflight.Fault("no such image", nil))
-		s.apply().exits(phases.CodePreflight, "no such image").neverRan("hactl init")
+		s.failOn("cp-1", "config images pull --image=docker.io/cloudnativelabs/", faults.CodePreflight.Fault("no such image", nil))
+		s.apply().exits(faults.CodePreflight, "no such image").neverRan("hactl init")
 		s.set("Hosts", "networkPolicies: false")
 		s.apply().exits(0)
 		s.hasPolicies(netpolicy.Off, "")
@@ -67,7 +67,7 @@ func TestControllerGoesIfTheCheckFails(t *testing.T) {
 			s.createWithoutPolicies()
 			s.Policies.CutsOff = node
 			s.set("Hosts", "networkPolicies: true")
-			s.apply().exits(phases.CodeFailed)
+			s.apply().exits(faults.CodeFailed)
 			s.hasPolicies(netpolicy.Unset, "")
 			s.Policies.CutsOff = ""
 			s.apply().exits(0)
@@ -126,7 +126,7 @@ func TestOlderBundleCreatesAClusterWithoutPolicies(t *testing.T) {
 		s.applyBundle(bundleWithoutController).exits(0, "the bundle lacks kube-router")
 		s.hasPolicies("", "")
 		s.set("Hosts", "networkPolicies: true")
-		s.applyBundle(bundleWithoutController).exits(phases.CodeFailed, "the bundle lacks kube-router").unchanged()
+		s.applyBundle(bundleWithoutController).exits(faults.CodeFailed, "the bundle lacks kube-router").unchanged()
 	})
 }
 
@@ -144,7 +144,7 @@ func TestDualStackNodesRegisterWithBothAddresses(t *testing.T) {
 		s.set("ClusterConfiguration", `networking: {podSubnet: "10.244.0.0/16,fd00:10:244::/56"}`)
 		s.plan().exits(0, "cannot tell the second address of cp-1")
 		s.set("Hosts", "networkPolicies: true")
-		s.plan().exits(phases.CodePreflight, "node-ip", "networkPolicies: false")
+		s.plan().exits(faults.CodePreflight, "node-ip", "networkPolicies: false")
 		s.Machines["cp-1"].Addresses = append(s.Machines["cp-1"].Addresses, "fd00::11")
 		s.apply().exits(0)
 		s.hasPolicies(netpolicy.On, netpolicy.Enforce)

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/netpolicy"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/addons/netpolicy"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 const bundleWithoutController = "testdata/released/55ed363/bundle.zip"
@@ -32,7 +32,7 @@ func TestRestoreEndsAlthoughLeftRulesStay(t *testing.T) {
 		from := s.withOldSnapshot()
 		s.Policies = clustertest.Policies{Ruled: []string{"worker-1"}}
 		s.failOn("cp-1", "node network-policies clean", errInjected)
-		s.goBackTo(from).exits(phases.CodeFailed, "outdated rules", "hactl cluster apply")
+		s.goBackTo(from).exits(faults.CodeFailed, "outdated rules", "hactl cluster apply")
 		s.Before = nil
 		s.apply().exits(0)
 		equal(s, "nodes with rules", 0, len(s.Policies.Ruled))
@@ -70,7 +70,7 @@ func TestFailedAdoptionKeepsTheEarlierChoice(t *testing.T) {
 		s.apply().exits(0)
 		s.Policies.CutsOff = "worker-1"
 		s.edit("networkPolicies: false", "networkPolicies: true")
-		s.apply().exits(phases.CodeFailed)
+		s.apply().exits(faults.CodeFailed)
 		s.hasPolicies(netpolicy.Off, "")
 	})
 }
@@ -94,7 +94,7 @@ func TestStatusComparesPoliciesWithTheFile(t *testing.T) {
 func TestOlderBundleStopsNoRunOfAFileThatAsksForPolicies(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.set("Hosts", "networkPolicies: true")
-		s.applyBundle(bundleWithoutController).exits(phases.CodeFailed, "the bundle lacks kube-router").allRun("v1.37.1")
+		s.applyBundle(bundleWithoutController).exits(faults.CodeFailed, "the bundle lacks kube-router").allRun("v1.37.1")
 		s.hasPolicies("", "")
 		s.status().exits(1, "NetworkPolicies are not enforced")
 		s.apply().exits(0)

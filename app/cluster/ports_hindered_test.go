@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/firewall"
 )
 
 // onBalancerHosts runs a test with a cluster at 10.0.0.100:6443, whose file has the port 17443.
@@ -41,7 +41,7 @@ func TestPortWaitsForASilentBalancer(t *testing.T) {
 				s.Machines["lb-1"].Off = true
 				seen := s.apply()
 				s.workerUses("https://10.0.0.100:6443")
-				seen.exits(phases.CodeFailed, "the new endpoint has to wait", "no answer from lb-1")
+				seen.exits(faults.CodeFailed, "the new endpoint has to wait", "no answer from lb-1")
 				s.neverRan("node chart")
 				resolve(s)
 				s.apply().exits(0)
@@ -54,7 +54,7 @@ func TestPortWaitsForASilentBalancer(t *testing.T) {
 func TestPortWaitsForALeavingBalancer(t *testing.T) {
 	onBalancerHosts(t, func(s *site) {
 		s.markAbsent("lb-1")
-		s.apply().exits(phases.CodeUnsafe, "lb-1", "keep port 6443").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "lb-1", "keep port 6443").unchanged()
 		s.edit("10.0.0.100:17443", "10.0.0.100:6443")
 		s.edit("k8sServicePort: 17443", "k8sServicePort: 6443")
 		s.apply().exits(0)
@@ -67,7 +67,7 @@ func TestPortWaitsForALeavingBalancer(t *testing.T) {
 func TestPortMustBeOpenOnEachBalancerHost(t *testing.T) {
 	onBalancerHosts(t, func(s *site) {
 		s.Machines["lb-2"].Closed = []firewall.Opening{firewall.TCP(17443)}
-		s.apply().exits(phases.CodePreflight, "17443/tcp", "to lb-2")
+		s.apply().exits(faults.CodePreflight, "17443/tcp", "to lb-2")
 		s.workerUses("https://10.0.0.100:6443")
 		s.neverRan("node chart")
 		s.Machines["lb-2"].Closed = nil
@@ -86,7 +86,7 @@ func TestAddonsGetNoPortThatNothingServes(t *testing.T) {
 		s.edit("10.0.0.100:16443", "10.0.0.100:17443")
 		s.edit("k8sServicePort: 16443", "k8sServicePort: 17443")
 		s.Machines["cp-3"].Off = true
-		s.apply().exits(phases.CodeFailed, "which has to move first", "whose port has to change first").unchanged()
+		s.apply().exits(faults.CodeFailed, "which has to move first", "whose port has to change first").unchanged()
 		s.Machines["cp-3"].Off = false
 		s.apply().exits(0).ran("cp-1: endpoint set", "worker-1: node refresh", "cp-1: node chart network")
 	})
@@ -97,11 +97,11 @@ func TestWiderPodRangeForgetsNoPortInUse(t *testing.T) {
 		s.apply().exits(0)
 		s.edit(":16443", ":17443")
 		s.failOn("worker-1", "node refresh", errors.New("it was killed"))
-		s.apply().exits(phases.CodeFailed)
+		s.apply().exits(faults.CodeFailed)
 		s.Before = nil
 		s.set("ClusterConfiguration", "networking: {podSubnet: 10.244.0.0/15}")
 		s.in.ForgetOld = true
-		s.apply().exits(phases.CodeUnsafe, "have not followed: worker-1").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "have not followed: worker-1").unchanged()
 	})
 }
 
@@ -112,10 +112,10 @@ func TestPortIsNotForgottenWhileANodeHasItWithAnotherName(t *testing.T) {
 		s.Names["api.example.com"] = "10.0.0.100"
 		s.edit("10.0.0.100:16443", "api.example.com:17443")
 		s.failOn("worker-1", "node refresh", errors.New("it was killed"))
-		s.apply().exits(phases.CodeFailed)
+		s.apply().exits(faults.CodeFailed)
 		s.Before = nil
 		s.in.ForgetOld = true
-		s.apply().exits(phases.CodeUnsafe, "have not followed: worker-1").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "have not followed: worker-1").unchanged()
 	})
 }
 
@@ -125,7 +125,7 @@ func TestNodeThatJoinedAtTheOldPortGetsACommand(t *testing.T) {
 		s.apply().exits(0)
 		s.Machines["worker-1"].Kubelet.Server = "https://10.0.0.100:6443"
 		s.in.ForgetOld = true
-		s.apply().exits(phases.CodeUnsafe, "worker-1", "hactl node refresh").lacks("without --forget-old").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "worker-1", "hactl node refresh").lacks("without --forget-old").unchanged()
 	})
 }
 
@@ -133,9 +133,9 @@ func TestSilentHostsFollowThePortWhenTheyReturn(t *testing.T) {
 	eachBalanced(t, func(s *site, b balancedExample) {
 		s.changePort(b)
 		s.Machines["worker-1"].Off = true
-		s.apply().exits(phases.CodeFailed)
+		s.apply().exits(faults.CodeFailed)
 		s.in.ForgetOld = true
-		s.apply().exits(phases.CodeUnsafe, "worker-1").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "worker-1").unchanged()
 		s.in.ForgetOld = false
 		s.Machines["worker-1"].Off = false
 		s.apply().exits(0)
@@ -144,7 +144,7 @@ func TestSilentHostsFollowThePortWhenTheyReturn(t *testing.T) {
 		last := s.Machines[b.balancers[len(b.balancers)-1]]
 		last.Off = true
 		s.in.ForgetOld = true
-		s.apply().exits(phases.CodeFailed)
+		s.apply().exits(faults.CodeFailed)
 		last.Off = false
 		s.apply().exits(0)
 		s.allServe(b.balancers, 17443)

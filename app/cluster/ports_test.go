@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // balancedExample is an example with load balancers of hactl's.
@@ -55,7 +55,7 @@ func TestPreviousPortIsServedUntilItIsForgotten(t *testing.T) {
 	eachBalanced(t, func(s *site, b balancedExample) {
 		s.changePort(b)
 		s.in.ForgetOld = true
-		s.apply().exits(phases.CodeUnsafe, fmt.Sprint("may still use port ", b.port)).unchanged()
+		s.apply().exits(faults.CodeUnsafe, fmt.Sprint("may still use port ", b.port)).unchanged()
 		s.in.ForgetOld = false
 		s.apply().exits(0, fmt.Sprint("previous port ", b.port))
 		s.allServe(b.balancers, b.port, 17443)
@@ -78,13 +78,13 @@ func TestPortIsNotForgottenBeforeAllNodesHaveLeftIt(t *testing.T) {
 	eachBalanced(t, func(s *site, b balancedExample) {
 		s.changePort(b)
 		s.failOn("worker-1", "node refresh", errors.New("it was killed"))
-		s.apply().exits(phases.CodeFailed)
+		s.apply().exits(faults.CodeFailed)
 		s.Before = nil
 		equal(s, "the worker reaches the API", true, s.Leads(s.Machines["worker-1"].Kubelet.Server))
 		s.in.ForgetOld = true
-		s.apply().exits(phases.CodeUnsafe, "have not followed: worker-1").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "have not followed: worker-1").unchanged()
 		s.Machines["worker-1"].Off = true
-		s.apply().exits(phases.CodeUnsafe, "have not followed: worker-1").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "have not followed: worker-1").unchanged()
 	})
 }
 
@@ -105,7 +105,7 @@ func TestChangeOfThePortCanBeGivenUp(t *testing.T) {
 		s.apply().exits(0)
 		s.edit(":16443", ":17443")
 		s.failOn("cp-2", "node refresh", errors.New("port 17443 is taken"))
-		s.apply().exits(phases.CodeFailed)
+		s.apply().exits(faults.CodeFailed)
 		s.Before = nil
 		s.edit(":17443", ":16443")
 		s.apply().exits(0)
@@ -120,9 +120,9 @@ func TestChartKeepsThePreviousPort(t *testing.T) {
 		s.edit("10.0.0.100:16443", "10.0.0.100:17443")
 		s.apply().exits(0)
 		s.in.ForgetOld = true
-		s.apply().exits(phases.CodeUnsafe, "has port 16443 in k8sServicePort").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "has port 16443 in k8sServicePort").unchanged()
 		s.edit("k8sServicePort: 16443", "k8sServicePort: 17443")
-		s.apply().exits(phases.CodeUnsafe, "the chart network may still use port 16443").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "the chart network may still use port 16443").unchanged()
 		s.in.ForgetOld = false
 		s.apply().exits(0)
 		s.in.ForgetOld = true

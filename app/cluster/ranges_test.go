@@ -7,14 +7,14 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/ranges"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // route gives a machine one route into a VPN.
 func (s *site) route(host, to string) {
 	s.input() // which makes the machines
-	s.Machines[host].Routes = []nodeinfo.Route{{To: netip.MustParsePrefix(to), Device: "tun0"}}
+	s.Machines[host].Routes = []ranges.Route{{To: netip.MustParsePrefix(to), Device: "tun0"}}
 }
 
 func TestNewAvoidsTheHostsAndTheEndpoint(t *testing.T) {
@@ -46,7 +46,7 @@ func TestACreationRefusesARangeWithARoute(t *testing.T) {
 		s.twoHosts()
 		s.route("cp-1", "10.42.0.0/24")
 		s.route("worker-1", "10.244.0.0/20")
-		s.apply().exits(phases.CodePreflight, "worker-1: networking.podSubnet 10.244.0.0/16 contains the route 10.244.0.0/20 dev tun0",
+		s.apply().exits(faults.CodePreflight, "worker-1: networking.podSubnet 10.244.0.0/16 contains the route 10.244.0.0/20 dev tun0",
 			"such as 10.43.0.0/16", "NetworkRanges").unchanged()
 		s.edit("10.244.0.0/16", "10.43.0.0/16")
 		s.apply().exits(0)
@@ -57,7 +57,7 @@ func TestARangeWithARouteCanBeAccepted(t *testing.T) {
 	simulate(t, "single", func(s *site) {
 		s.twoHosts()
 		s.route("worker-1", "10.100.0.0/24")
-		s.apply().exits(phases.CodePreflight, "networking.serviceSubnet 10.96.0.0/12 contains").unchanged()
+		s.apply().exits(faults.CodePreflight, "networking.serviceSubnet 10.96.0.0/12 contains").unchanged()
 		s.edit(`"10.0.0.2"`, `"10.0.0.2", nodeRegistration: {ignorePreflightErrors: [networkranges]}`)
 		s.saw(cluster.Plan(s.Context(), s.input())).exits(0, "contains the route 10.100.0.0/24")
 		s.apply().exits(0)
@@ -84,6 +84,6 @@ func TestHostsInTheServiceRangeShareOneRefusal(t *testing.T) {
 	simulate(t, "single", func(s *site) {
 		s.twoHosts()
 		s.edit("10.96.0.0/12", "10.0.0.0/16")
-		s.apply().exits(phases.CodePreflight, "cp-1, worker-1: networking.serviceSubnet 10.0.0.0/16 contains the host's address").unchanged()
+		s.apply().exits(faults.CodePreflight, "cp-1, worker-1: networking.serviceSubnet 10.0.0.0/16 contains the host's address").unchanged()
 	})
 }

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // Reboot reboots the hosts in turn. Once it has begun, its errors say how to continue.
@@ -33,7 +33,7 @@ func Reboot(ctx context.Context, in Input, o RebootOptions) (*Result, error) {
 	}
 	fault := failure.AsFault(err)
 	if ctx.Err() != nil {
-		fault.Exit = phases.CodeInterrupted
+		fault.Exit = faults.CodeInterrupted
 	}
 	fault.Fixes = fault.Fixes.And(resume)
 	return nil, fault

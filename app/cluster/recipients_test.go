@@ -6,7 +6,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestKeysOfTwoKindsAreRefusedBeforeAnyChange(t *testing.T) {
@@ -18,10 +18,10 @@ func TestKeysOfTwoKindsAreRefusedBeforeAnyChange(t *testing.T) {
 		s.set("Hosts", "snapshots: {recipients: ["+recipient+"]}")
 		s.createAt("v1.36.5")
 		s.in.Recipients = []string{postQuantum}
-		s.apply().exits(phases.CodeUsage, cause).unchanged()
+		s.apply().exits(faults.CodeUsage, cause).unchanged()
 
 		s.edit(recipient, recipient+", "+postQuantum)
 		_, err := cluster.Load("cluster.yaml", s.dir, []byte(s.file))
-		s.saw(nil, err).exits(phases.CodeUsage, "snapshots.recipients[1]", cause)
+		s.saw(nil, err).exits(faults.CodeUsage, "snapshots.recipients[1]", cause)
 	})
 }

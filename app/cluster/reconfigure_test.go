@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/firewall"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 func (s *site) setMaxPods(n int) {
@@ -24,7 +24,7 @@ func TestGracePeriodShrinksAfterTheLastKubeletHasChanged(t *testing.T) {
 		s.apply().exits(0)
 		s.set("HighAvailability", "failover: fast")
 		s.failOn("worker-1", "node refresh", errors.New("power cut"))
-		s.apply().exits(phases.CodeFailed, "power cut")
+		s.apply().exits(faults.CodeFailed, "power cut")
 		s.Before = nil
 		s.apply().exits(0).ran("worker-1: node refresh", "cp-1: apply")
 		equal(s, "arguments of the controller manager", 2, len(s.Config.ControllerManager.ExtraArgs))
@@ -36,7 +36,7 @@ func TestGracePeriodWaitsForAKubeletOutsideTheFile(t *testing.T) {
 		s.apply().exits(0)
 		s.file = withoutLine(s.file, "name: worker-1")
 		s.set("HighAvailability", "failover: fast")
-		s.apply().exits(phases.CodeFailed, "stops halfway", "does not reach worker-1", "run: hactl node refresh").
+		s.apply().exits(faults.CodeFailed, "stops halfway", "does not reach worker-1", "run: hactl node refresh").
 			lacks("hactl cluster ssh HOST") // that knows only the hosts of the file
 		equal(s, "arguments of the controller manager", 0, len(s.Config.ControllerManager.ExtraArgs))
 
@@ -104,7 +104,7 @@ func TestWiderPodRangeMustNotContainAHost(t *testing.T) {
 		s.edit("10.0.0.21", "10.245.0.21")
 		s.apply().exits(0)
 		s.set("ClusterConfiguration", "networking: {podSubnet: 10.244.0.0/15}")
-		s.apply().exits(phases.CodeUnsafe, "worker-1", "10.244.0.0/15 contains its address").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "worker-1", "10.244.0.0/15 contains its address").unchanged()
 	})
 }
 
@@ -113,7 +113,7 @@ func TestWiderPodRangeWaitsForAllControlPlanes(t *testing.T) {
 		s.apply().exits(0)
 		s.powerOff("cp-3")
 		s.set("ClusterConfiguration", "networking: {podSubnet: 10.244.0.0/15}")
-		s.apply().exits(phases.CodeFailed, "the wider pod range has to wait", "cp-3").unchanged()
+		s.apply().exits(faults.CodeFailed, "the wider pod range has to wait", "cp-3").unchanged()
 	})
 }
 
@@ -138,7 +138,7 @@ func TestRestartsWaitForASilentControlPlane(t *testing.T) {
 				s.apply().exits(0)
 				s.powerOff("cp-3")
 				change(s)
-				s.apply().exits(phases.CodeFailed, "has to wait", "no answer from cp-3").unchanged()
+				s.apply().exits(faults.CodeFailed, "has to wait", "no answer from cp-3").unchanged()
 			})
 		})
 	}
@@ -166,7 +166,7 @@ func TestKubeletGetsNoFlagWithWhichItCannotStart(t *testing.T) {
 		s.set("Hosts", "sysctls: {vm.swappiness: 1}")
 		s.apply().exits(0)
 		s.edit("name: worker-1,", "name: worker-1, nodeRegistration: {kubeletExtraArgs: [{name: node-labels, value: node-role.kubernetes.io/db=}]},")
-		s.apply().exits(phases.CodeFailed, "worker-1 keeps its settings", "does not start with the label")
+		s.apply().exits(faults.CodeFailed, "worker-1 keeps its settings", "does not start with the label")
 		equal(s, "the kubelet's flags", nil, s.Machines["worker-1"].Settings.KubeletFlags)
 	})
 }
@@ -181,7 +181,7 @@ func TestHarmfulSettingReachesOneControlPlaneIfThereIsNoWorker(t *testing.T) {
 				s.Machines[host].Breaks = check.DNS
 			}
 		}
-		s.apply().exits(phases.CodeFailed).ran("cp-1: node configure")
+		s.apply().exits(faults.CodeFailed).ran("cp-1: node configure")
 		s.neverRan("cp-2: hactl node configure")
 	})
 }
@@ -194,7 +194,7 @@ func TestFileThatTheOnlyAPIServerReadsNeedsAnOutage(t *testing.T) {
 		s.apply().exits(0)
 		s.Machines["cp-1"].Readers = map[string][]string{file: {"kube-apiserver"}}
 		s.writeLocal("audit.yaml", "new")
-		s.apply().exits(phases.CodeUnsafe, "--allow-outage").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "--allow-outage").unchanged()
 		s.in.AllowOutage = true
 		s.apply().exits(0)
 		equal(s, "the file", "new", s.Machines["cp-1"].Disk[file])
@@ -234,7 +234,7 @@ func TestPlanSaysWhichUpdateDrainsAndWhichCannotBeDone(t *testing.T) {
 		s.edit("v1.4.2", "v1.5.2")
 		s.plan().exits(0, drains)
 		delete(s.Machines["worker-1"].Software, nodeinfo.Runc) // as with CRI-O and crun
-		s.plan().exits(phases.CodeFailed, "worker-1 cannot get runc v1.5.2")
+		s.plan().exits(faults.CodeFailed, "worker-1 cannot get runc v1.5.2")
 	})
 }
 

@@ -9,14 +9,15 @@ import (
 	"path"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
 )
 
 // recordFile gives the control planes the record of the file, unless they have it.
@@ -47,7 +48,7 @@ func (in Input) record(ctx context.Context, f *fleet.Fleet, at recording) {
 			failed = h.Put(ctx, remote.File{Path: spec.RecordFile, Mode: 0o600, Content: bytes.NewReader(record), SHA256: sum})
 		}
 		if failed != nil && ctx.Err() == nil {
-			f.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: "the file is not recorded for an import: " + failed.Error()})
+			f.Notify(Event{Kind: workflow.Warning, Host: h.Name, Reason: "the file is not recorded for an import: " + failed.Error()})
 		}
 	})
 }
@@ -81,7 +82,7 @@ func readRecord(ctx context.Context, h *fleet.Host, facts *nodeinfo.Facts, live 
 	}
 	r, err := spec.ReadRecord(data)
 	if err != nil {
-		return nil, phases.CodeFailed.Fault(spec.RecordFile+" is damaged, or from a later hactl", err,
+		return nil, faults.CodeFailed.Fault(spec.RecordFile+" is damaged, or from a later hactl", err,
 			"import from another control plane, or remove that file")
 	}
 	r.Hosts.SSH = wire.SSH{User: cmp.Or(live.SSH.User, r.Hosts.SSH.User), ConfigFile: live.SSH.ConfigFile}

@@ -6,9 +6,10 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 func TestPlanOfARecoverySaysWhatIsLost(t *testing.T) {
@@ -108,10 +109,10 @@ func TestRollbackIsTheLaterChoiceIfAClockWasAhead(t *testing.T) {
 		s.failRestore()
 		for _, name := range planes {
 			disk := s.Machines[name].Disk
-			disk[nodeinfo.RecoveryFile] = began.ReplaceAllString(disk[nodeinfo.RecoveryFile], `"began":"2000-01-02T00:00:00Z"`)
+			disk[history.RecoveryFile] = began.ReplaceAllString(disk[history.RecoveryFile], `"began":"2000-01-02T00:00:00Z"`)
 		}
 		s.Machines["cp-3"].Hinder = func(exchange string) error {
-			if strings.Contains(exchange, nodeinfo.RecoveryFile) {
+			if strings.Contains(exchange, history.RecoveryFile) {
 				return errors.New("it fails")
 			}
 			return nil
@@ -138,7 +139,7 @@ func TestStatusOfAnUnfinishedRecoveryAdvisesNothingElse(t *testing.T) {
 		r, err := cluster.Status(s.Context(), s.input())
 		s.saw(r, err).exits(1, "stopped by the recovery", "--allow-other-cluster --allow-data-loss")
 		equal(s, "the fixes of the split", r.Recovery.Fix.Texts(), r.SplitFix)
-		equal(s, "the findings", []phases.Finding{*r.Recovery}, r.Cluster.Findings)
+		equal(s, "the findings", []faults.Finding{*r.Recovery}, r.Cluster.Findings)
 	})
 }
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 func TestFailingTimerKeepsNoRecoveryOpen(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 // situations bring a cluster into need of a recovery, and return its snapshot. They set the flags of the command.

@@ -6,7 +6,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/etcd/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -108,7 +109,7 @@ func TestBrokenControlPlaneKeepsNoEtcdHostFromRejoining(t *testing.T) {
 			return nil
 		}
 		s.recover(cluster.Snapshot{}).exits(1, "cp-2", "the runtime does not answer")
-		s.ran("etcd-3: recover --yes", "cp-1: node resume", "etcd-3: rm -f "+nodeinfo.RecoveryFile)
+		s.ran("etcd-3: recover --yes", "cp-1: node resume", "etcd-3: rm -f "+history.RecoveryFile)
 	})
 }
 

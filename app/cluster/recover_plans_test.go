@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // snapshotOfVersion returns a file that has only the first line of a snapshot, which is enough for a plan.
@@ -17,7 +17,7 @@ func (s *site) snapshotOfVersion(version string) cluster.Snapshot {
 func TestRecoveryLeavesAnEtcdOutsideTheFileToItsHosts(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.set("ClusterConfiguration", "etcd: {external: {endpoints: [https://10.0.0.31:2379]}}")
-		s.recover(cluster.Snapshot{File: s.writeLocal("saved", "")}).exits(phases.CodeUsage, "only an etcd whose hosts are in the file").unchanged()
+		s.recover(cluster.Snapshot{File: s.writeLocal("saved", "")}).exits(faults.CodeUsage, "only an etcd whose hosts are in the file").unchanged()
 	})
 }
 
@@ -27,7 +27,7 @@ func TestGoingBackNeedsAHostOfEtcdThatStays(t *testing.T) {
 		s.killedBefore("recover --yes", func() outcome { return s.goBackTo(from) })
 		s.in.Lost = []string{"etcd-1", "etcd-2", "etcd-3"}
 		s.powerOff(s.in.Lost...)
-		s.goBackTo(from).exits(phases.CodeUnsafe, "no host of etcd that stays answers", "bring one back").unchanged()
+		s.goBackTo(from).exits(faults.CodeUnsafe, "no host of etcd that stays answers", "bring one back").unchanged()
 	})
 }
 
@@ -67,7 +67,7 @@ func TestRecoveryOfTheQuorumLeavesWorkersAloneEvenIfItIsContinued(t *testing.T) 
 		s.set("Hosts", "roles: {worker: {labels: {tier: gold}}}")
 		s.loseThreeOfFive()
 		s.failOn("cp-4", "reset", errInjected)
-		s.recover(cluster.Snapshot{}).exits(phases.CodeFailed).neverRan("worker-1")
+		s.recover(cluster.Snapshot{}).exits(faults.CodeFailed).neverRan("worker-1")
 		s.Before = nil
 		s.recoverPlan(cluster.Snapshot{}).exits(0).lacks("is given up")
 		s.recover(cluster.Snapshot{}).exits(0).neverRan("worker-1")
@@ -80,7 +80,7 @@ func TestHostThatARecoveryHasRemovedJoinsAgainWhenItReturns(t *testing.T) {
 		s.in.Lost = []string{"cp-2", "cp-5"}
 		s.recoverPlan(cluster.Snapshot{}).exits(0, "the data of cp-2 is given up, with all writes that cp-1, cp-3, cp-4 did not get")
 		s.failOn("cp-2", "join", errInjected)
-		s.recover(cluster.Snapshot{}).exits(phases.CodeFailed).ran("cp-1: node remove cp-5")
+		s.recover(cluster.Snapshot{}).exits(faults.CodeFailed).ran("cp-1: node remove cp-5")
 		s.Before, s.in.Lost = nil, nil
 		s.powerOn("cp-5")
 		s.recover(cluster.Snapshot{}).exits(0).ran("cp-5: reset", "cp-5: join")
@@ -92,10 +92,10 @@ func TestStopAfterAnUncheckedRecoveryDoesNotReopenIt(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.loseThreeOfFive()
 		s.failOn("cp-5", "check", errInjected)
-		s.recover(cluster.Snapshot{}).exits(phases.CodeFailed)
+		s.recover(cluster.Snapshot{}).exits(faults.CodeFailed)
 		s.Before = nil
 		s.onHost("cp-4", "node stop --yes")
-		s.diagnose().exits(phases.CodeFailed).lacks("to finish a recovery")
+		s.diagnose().exits(faults.CodeFailed).lacks("to finish a recovery")
 	})
 }
 
@@ -104,7 +104,7 @@ func TestRestoreThatHasNotEndedOnAnEtcdHostCanBeRolledBack(t *testing.T) {
 		from := s.withOldSnapshot()
 		s.killedBefore("node resume", func() outcome { return s.goBackTo(from) })
 		s.Machines["etcd-1"].Etcd.Recovering = true // it has the new data, and still its mark
-		s.diagnose().exits(phases.CodeFailed, "hactl cluster recover --rollback")
+		s.diagnose().exits(faults.CodeFailed, "hactl cluster recover --rollback")
 		s.rollBack().exits(0)
 		s.allHave([]string{"etcd-1", "etcd-2", "etcd-3"}, "new")
 	})
@@ -115,7 +115,7 @@ func TestStatusNamesOldMembersThatWorkAgainAfterARestore(t *testing.T) {
 		from := s.withOldSnapshot()
 		s.killedBefore("renumber-pods", func() outcome { return s.goBackTo(from) })
 		s.powerOn("cp-2", "cp-3") // a boot ends their stop
-		s.diagnose().exits(phases.CodeFailed, "--allow-data-loss --lost cp-2,cp-3", "hactl cluster recover --lost cp-1")
+		s.diagnose().exits(faults.CodeFailed, "--allow-data-loss --lost cp-2,cp-3", "hactl cluster recover --lost cp-1")
 	})
 }
 
@@ -124,7 +124,7 @@ func TestRestoredDatabaseIsKeptWhileItsAPIIsStillDown(t *testing.T) {
 		s.file += "---\n{apiVersion: hactl.io/v1alpha1, kind: HighAvailability, datastore: {type: sqlite}}\n"
 		from := s.withOldSnapshot()
 		s.wipe("cp-1")
-		s.killedBefore("rm -f "+nodeinfo.RecoveryFile, func() outcome { return s.recover(from) })
+		s.killedBefore("rm -f "+history.RecoveryFile, func() outcome { return s.recover(from) })
 		s.Machines["cp-1"].MemberDown = true
 		s.recoverPlan(from).exits(0, "only does the rest", "cp-1: components have restarted").lacks("hactl recover")
 	})
@@ -140,7 +140,7 @@ func TestRecoveryGoesOnBesideTheLoadBalancerOfAnotherCluster(t *testing.T) {
 		other.LoadBalancer.VirtualIP, other.LoadBalancer.Servers = "10.0.7.100", []string{"theirs=10.0.7.11:6443"}
 		other.Disk["haproxy"] = "of the other cluster"
 		s.powerOff("cp-1", "cp-2")
-		s.recoverWithout("cp-1", "cp-2").exits(phases.CodeFailed, "lb-2 is left alone", "load balancer of another cluster").ran("cp-3: recover --yes")
+		s.recoverWithout("cp-1", "cp-2").exits(faults.CodeFailed, "lb-2 is left alone", "load balancer of another cluster").ran("cp-3: recover --yes")
 		s.neverRan("lb-2")
 	})
 }

@@ -5,12 +5,12 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/etcd/history"
 )
 
 // restorable finds the snapshot of a recovery, and reads what the plan must know of it.
@@ -67,15 +67,15 @@ func (r *restorable) readStored(ctx context.Context, s *source) error {
 }
 
 // readAgain finds the snapshot of an unfinished recovery. Only the plan knows whether it can do without.
-func (r *restorable) readAgain(ctx context.Context, f *fleet.Fleet, run *nodeinfo.Recovery) error {
+func (r *restorable) readAgain(ctx context.Context, f *fleet.Fleet, run *history.Recovery) error {
 	r.File = textfile.Foreign(run.Stored)
 	for _, h := range keepers(f) {
-		if sum, _ := h.Sum(ctx, nodeinfo.HeldSnapshot); sum != run.Snapshot { // most hosts have none
+		if sum, _ := h.Sum(ctx, history.HeldSnapshot); sum != run.Snapshot { // most hosts have none
 			continue
 		}
-		from, err := unlockOn(ctx, h, nodeinfo.HeldSnapshot, r.Snapshot)
+		from, err := unlockOn(ctx, h, history.HeldSnapshot, r.Snapshot)
 		if err == nil {
-			r.use(ctx, &source{Snapshot: from, host: h, path: nodeinfo.HeldSnapshot}, run.Snapshot)
+			r.use(ctx, &source{Snapshot: from, host: h, path: history.HeldSnapshot}, run.Snapshot)
 		}
 		return err
 	}

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 var latest = cluster.Snapshot{File: cluster.Latest}
@@ -40,7 +40,7 @@ func (s *site) holdsNoSnapshot() {
 	s.Helper()
 	s.nothingInTransit()
 	for _, m := range s.Machines {
-		equal(s, "copies on "+m.Hostname, "", m.Disk[nodeinfo.HeldSnapshot]+m.Disk[nodeinfo.RecoverySnapshot])
+		equal(s, "copies on "+m.Hostname, "", m.Disk[history.HeldSnapshot]+m.Disk[history.RecoverySnapshot])
 	}
 }
 
@@ -131,7 +131,7 @@ func TestRecoveryThatHasLostItsStoredSnapshot(t *testing.T) {
 		s.Before = nil
 		for _, m := range s.Machines {
 			delete(m.Disk, snapshot.Dir+"/monday")
-			delete(m.Disk, nodeinfo.HeldSnapshot)
+			delete(m.Disk, history.HeldSnapshot)
 		}
 		return members
 	}

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // ignoredRegistries returns advice about the hosts whose containerd does not use hactl's settings.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestStatusNamesAHostThatIgnoresTheRegistries(t *testing.T) {
@@ -21,7 +21,7 @@ func TestAnInsecureRegistryPointsToTheManual(t *testing.T) {
 			file := s.file
 			s.set("Hosts", "registries: [{name: 'r.example.com:5000', "+field+": true}]")
 			_, err := cluster.Load("cluster.yaml", s.dir, []byte(s.file))
-			s.saw(nil, err).exits(phases.CodeUsage, "http://", "hactl help hosts.md a-registry-without-tls")
+			s.saw(nil, err).exits(faults.CodeUsage, "http://", "hactl help hosts.md a-registry-without-tls")
 			s.file = file
 		}
 	})

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 func (s *site) createFivePlanes() {
@@ -27,7 +27,7 @@ func TestRepairLetsAPlaneRejoinBesideADeadMemberThatEtcdCanDoWithout(t *testing.
 		s.createFivePlanes()
 		s.powerOff("cp-3")
 		s.wipe("cp-4")
-		s.repair().exits(phases.CodeFailed, "fixed: cp-4").lacks("cannot join again")
+		s.repair().exits(faults.CodeFailed, "fixed: cp-4").lacks("cannot join again")
 		equal(s, "members that may fail", 1, s.MayFail())
 	})
 }
@@ -48,7 +48,7 @@ func TestRepairLeavesAReinstalledWorkerWithoutItsAddressAlone(t *testing.T) {
 		s.damage("cp-2", lostFile("/var/lib/kubelet/config.yaml", nodeinfo.Write))
 		s.wipe("worker-1")
 		s.Machines["worker-1"].Lie = func(f *nodeinfo.Facts) { f.Addresses = []string{"192.168.1.5"} }
-		s.repair().exits(phases.CodeFailed, "worker-1 is left alone", "it has no address 10.0.0.21", "fixed: cp-2")
+		s.repair().exits(faults.CodeFailed, "worker-1 is left alone", "it has no address 10.0.0.21", "fixed: cp-2")
 	})
 }
 
@@ -57,10 +57,10 @@ func TestAdviceForAReinstalledPlaneBesideALostOneLeadsOut(t *testing.T) {
 		s.createFiveStrictPlanes()
 		s.powerOff("cp-3")
 		s.wipe("cp-4")
-		s.repair().exits(phases.CodeFailed, "first see to cp-3", "apply --lost cp-3")
+		s.repair().exits(faults.CodeFailed, "first see to cp-3", "apply --lost cp-3")
 		s.markAbsent("cp-3")
 		s.in.Lost = []string{"cp-3"}
-		s.apply().exits(phases.CodeUnsafe, "hactl cluster apply --lost cp-3,cp-4")
+		s.apply().exits(faults.CodeUnsafe, "hactl cluster apply --lost cp-3,cp-4")
 		s.in.Lost = []string{"cp-3", "cp-4"}
 		s.apply().exits(0)
 	})
@@ -72,7 +72,7 @@ func TestRepairBeginsAJoinOnlyOnceTheOtherMembersAreMended(t *testing.T) {
 		s.spoilMember("cp-3")
 		s.Machines["cp-3"].BeyondRepair = true
 		s.wipe("cp-4")
-		s.repair().exits(phases.CodeFailed, "cp-4 cannot join again", "first see to cp-3").neverRan("node remove cp-4")
+		s.repair().exits(faults.CodeFailed, "cp-4 cannot join again", "first see to cp-3").neverRan("node remove cp-4")
 		s.Machines["cp-3"].BeyondRepair = false
 		s.repair().exits(0, "Repaired.").lacks("cannot join again")
 	})
@@ -82,7 +82,7 @@ func TestAdviceForAReinstalledWorkerWithCgroupV1LeadsOut(t *testing.T) {
 	damageable(t, func(s *site) {
 		s.wipe("worker-1")
 		s.Machines["worker-1"].Resources.CgroupV1 = true
-		s.repair().exits(phases.CodeFailed, "failCgroupV1: false", "set absent: true", "apply --lost worker-1")
+		s.repair().exits(faults.CodeFailed, "failCgroupV1: false", "set absent: true", "apply --lost worker-1")
 		s.file += "---\n{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, failCgroupV1: false}\n"
 		withWorker := s.file
 		s.markAbsent("worker-1")
@@ -104,7 +104,7 @@ func TestRepairClaimsNoLostQuorumForThreeNewHosts(t *testing.T) {
 			s.add(name, "etcd")
 		}
 		s.powerOff("cp-1", "cp-2", "cp-3")
-		s.repair().exits(phases.CodeFailed, "etcd-4 is not in service").lacks("too few members of etcd are left")
+		s.repair().exits(faults.CodeFailed, "etcd-4 is not in service").lacks("too few members of etcd are left")
 	})
 }
 
@@ -130,7 +130,7 @@ func TestRepairLetsNoHostRejoinWithoutTheClustersConfiguration(t *testing.T) {
 			}
 			return nil
 		}
-		s.repair().exits(phases.CodeFailed, "worker-1").unchanged()
+		s.repair().exits(faults.CodeFailed, "worker-1").unchanged()
 	})
 }
 

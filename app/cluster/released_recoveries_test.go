@@ -11,9 +11,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/internal/history"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/etcd/history"
 )
 
 // recoveryCase is a recovery that is killed on its way.
@@ -38,7 +37,7 @@ var recoveryCases = map[string]recoveryCase{
 	"going-back-after-the-restore":  {"stacked", needGoingBack, "token create"},
 	"going-back-on-etcd-hosts":      {"external-etcd", needGoingBack, "recover --yes"},
 	"going-back-a-second-time":      {"stacked", needSecondGoingBack, "token create"},
-	"lost-quorum":                   {"stacked", needQuorum, "rm -f " + nodeinfo.RecoveryFile},
+	"lost-quorum":                   {"stacked", needQuorum, "rm -f " + history.RecoveryFile},
 	"split":                         {"stacked", needEndOfSplit, "token create"},
 }
 
@@ -94,7 +93,7 @@ func (c recoveryCase) kill(s *site) (neededRecovery, killedRecovery) {
 		}
 	}
 	noteIDs("before")
-	for i, r := range history.Decode([]byte(s.Machines["cp-1"].Disk[nodeinfo.HistoryFile])).Records {
+	for i, r := range history.Decode([]byte(s.Machines["cp-1"].Disk[history.HistoryFile])).Records {
 		left.Chance[fmt.Sprint("etcd before recovery ", i+1)] = r.Replaces[0]
 	}
 	s.killedBefore(c.killedBefore, func() outcome { return s.recover(need.from) })
@@ -167,7 +166,7 @@ func TestReleasedRecoveries(t *testing.T) {
 				s.recover(need.from).exits(0)
 				s.allHave(need.members, need.data)
 				for _, name := range need.members {
-					equal(s, "the file of the recovery on "+name, "", s.Machines[name].Disk[nodeinfo.RecoveryFile])
+					equal(s, "the file of the recovery on "+name, "", s.Machines[name].Disk[history.RecoveryFile])
 				}
 			})
 		})
@@ -178,21 +177,21 @@ func TestReleasedRecoveries(t *testing.T) {
 func (k killedRecovery) opensWhole(t *testing.T) {
 	read := 0
 	for _, marks := range k.Marks {
-		if content, exists := marks[nodeinfo.RecoveryFile]; exists {
+		if content, exists := marks[history.RecoveryFile]; exists {
 			hasAllOf(t, content, history.DecodeRecovery([]byte(content)))
 			read++
 		}
 		if content, exists := marks["/var/lib/hactl/recoveries.json"]; exists {
-			equal(t, "the file of the records", "/var/lib/hactl/recoveries.json", nodeinfo.HistoryFile)
+			equal(t, "the file of the records", "/var/lib/hactl/recoveries.json", history.HistoryFile)
 			hasAllOf(t, content, history.Decode([]byte(content)))
 		}
 	}
 	if read == 0 {
-		t.Errorf("no host has %s", nodeinfo.RecoveryFile)
+		t.Errorf("no host has %s", history.RecoveryFile)
 	}
 }
 
-func hasAllOf[T *nodeinfo.Recovery | nodeinfo.History](t *testing.T, stored string, read T) {
+func hasAllOf[T *history.Recovery | history.History](t *testing.T, stored string, read T) {
 	again, err := json.Marshal(read)
 	noError(t, err)
 	got := jsonLeaves("$", again)

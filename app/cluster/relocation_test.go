@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 func TestRelocationWaitsForASilentWorker(t *testing.T) {
@@ -14,7 +14,7 @@ func TestRelocationWaitsForASilentWorker(t *testing.T) {
 		s.renumber(planes...)
 		s.file = strings.ReplaceAll(s.file, "10.0.0.100", "10.1.0.100")
 		s.powerOff("worker-1")
-		s.apply().exits(phases.CodeFailed, "the move is not finished")
+		s.apply().exits(faults.CodeFailed, "the move is not finished")
 		s.powerOn("worker-1")
 		s.apply().exits(0).ran("worker-1: node set-address")
 		equal(s, "the worker's server", "https://10.1.0.100:16443", s.Machines["worker-1"].Kubelet.Server)
@@ -27,7 +27,7 @@ func TestRelocationOfEtcdNeedsConsentToRestartTheOnlyAPIServer(t *testing.T) {
 		s.file = withoutLine(withoutLine(s.file, "name: cp-2,"), "name: cp-3,")
 		s.apply().exits(0)
 		s.renumber("etcd-2")
-		s.apply().exits(phases.CodeUnsafe, "the only API server would restart", "--allow-outage").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "the only API server would restart", "--allow-outage").unchanged()
 		s.in.AllowOutage = true
 		s.apply().exits(0).ran("etcd-2: node set-address", "cp-1: node set-address")
 	})
@@ -71,6 +71,6 @@ func TestAnotherEndpointInTheFileIsNoRelocationOfABrokenCluster(t *testing.T) {
 		s.apply().exits(0)
 		s.expireAllPlanes()
 		s.edit("10.0.0.100", "10.0.0.101")
-		s.apply().exits(phases.CodeUnsafe).unchanged()
+		s.apply().exits(faults.CodeUnsafe).unchanged()
 	})
 }

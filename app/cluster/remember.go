@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/proof"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/podcheck"
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // mostChangedLines limits those of one host.
@@ -64,13 +64,13 @@ func possibleCauses(ctx context.Context, f *fleet.Fleet, seen *observe.Examinati
 	if len(checked) > 0 {
 		return notes
 	}
-	changes, _ := proof.Changes(ctx, f, troubleIn(seen, damage))
+	changes, _ := podcheck.Changes(ctx, f, troubleIn(seen, damage))
 	return append(notes, changes...)
 }
 
 // troubleIn returns the hosts on which something fails without a known cause.
-func troubleIn(seen *observe.Examination, damage []nodeinfo.Damage) proof.Trouble {
-	t := proof.Trouble{WithoutFiles: true}
+func troubleIn(seen *observe.Examination, damage []nodeinfo.Damage) podcheck.Trouble {
+	t := podcheck.Trouble{WithoutFiles: true}
 	failing, explained := map[string]bool{}, map[string]bool{}
 	for _, d := range damage {
 		failing[d.Node], explained[d.Node] = true, explained[d.Node] || d.Condition != nodeinfo.Failing && !d.Latent

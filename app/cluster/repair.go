@@ -6,19 +6,20 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/proof"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/kubevip"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/diagnosis"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/podcheck"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/lb/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -43,7 +44,7 @@ type repairRun struct {
 	treated [][]nodeinfo.Damage
 	stages  []step.Stage
 	// changes are the hosts' answers after the last check, if that has failed.
-	changes proof.Reports
+	changes podcheck.Reports
 	// suspects is the damage that only a check has shown, once it has had its round.
 	suspects []nodeinfo.Damage
 }
@@ -58,8 +59,8 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 		return nil, err
 	}
 	defer f.Close()
-	if fault := in.unreachable(f, phases.CodeFailed); fault != nil {
-		return &RepairResult{DryRun: dryRun, Plan: step.Plan{Stages: []step.Stage{}, Skipped: []phases.Finding{findingOf(fault)}}}, nil
+	if fault := in.unreachable(f, faults.CodeFailed); fault != nil {
+		return &RepairResult{DryRun: dryRun, Plan: step.Plan{Stages: []step.Stage{}, Skipped: []faults.Finding{findingOf(fault)}}}, nil
 	}
 	run := &repairRun{Input: in, fleet: f}
 	if dryRun {
@@ -106,9 +107,9 @@ func (run *repairRun) repair(ctx context.Context) (*RepairResult, error) {
 }
 
 // endpointFindings returns what is wrong with the endpoint. That is no damage if hactl has not set the endpoint up.
-func endpointFindings(s *health.Status) []phases.Finding {
-	list := slices.DeleteFunc(slices.Clone(s.Findings), func(f phases.Finding) bool {
-		return f.Code != phases.EndpointDown && f.Thing != kubevip.Name
+func endpointFindings(s *health.Status) []faults.Finding {
+	list := slices.DeleteFunc(slices.Clone(s.Findings), func(f faults.Finding) bool {
+		return f.Code != faults.EndpointDown && f.Thing != kubevip.Name
 	})
 	if len(list) == 0 {
 		return view.DeadEndpoint(s)
@@ -139,7 +140,7 @@ func (run *repairRun) mend(ctx context.Context, t *plan.Treatment, seen *observe
 	}
 	r.Mended = slices.DeleteFunc(r.Mended, func(d nodeinfo.Damage) bool { return run.isUnproven(d, r, seen) })
 	if r.Code() == 0 {
-		r.Notes = append(r.Notes, proof.Remember(ctx, run.fleet, r.Check)...)
+		r.Notes = append(r.Notes, podcheck.Remember(ctx, run.fleet, r.Check)...)
 		return r, nil
 	}
 	if !isExplained { // a recent mistake may have shown only during the check
@@ -165,7 +166,7 @@ func (run *repairRun) newSuspects(r *RepairResult) []nodeinfo.Damage {
 	if r.Check == nil {
 		return nil
 	}
-	return slices.DeleteFunc(proof.Suspects(r.Check, run.changes), func(d nodeinfo.Damage) bool { return slices.ContainsFunc(run.suspects, d.Same) })
+	return slices.DeleteFunc(podcheck.Suspects(r.Check, run.changes), func(d nodeinfo.Damage) bool { return slices.ContainsFunc(run.suspects, d.Same) })
 }
 
 // isUnproven reports whether damage was only a suspect, and either the check still fails or its edits are still there.
@@ -241,7 +242,7 @@ func (run *repairRun) afterEarlierRounds(err error) error {
 	if len(run.treated) == 0 {
 		return err
 	}
-	return phases.CodeFailed.Fault("the further steps were not confirmed; the earlier ones have run", nil, "to continue: "+diagnosis.RepairCommand)
+	return faults.CodeFailed.Fault("the further steps were not confirmed; the earlier ones have run", nil, "to continue: "+diagnosis.RepairCommand)
 }
 
 // resurvey is survey after a round. It gives what was repaired the time to work, and keeps looking
@@ -271,7 +272,7 @@ func (run *repairRun) awaitRecovery(ctx context.Context, repaired []nodeinfo.Dam
 		status, _, err := observe.Status(ctx, run.planes())
 		lacks := awaited(status, err, repaired)
 		if lacks != "" {
-			run.fleet.Notify(Event{Kind: phases.Progress, Host: run.Spec.Present(spec.ControlPlane)[0].Name, Reason: "waiting: " + lacks})
+			run.fleet.Notify(Event{Kind: workflow.Progress, Host: run.Spec.Present(spec.ControlPlane)[0].Name, Reason: "waiting: " + lacks})
 		}
 		return lacks != "", nil
 	})
@@ -322,10 +323,10 @@ func (run *repairRun) result(last *plan.Treatment, seen *observe.Examination) *R
 		r.Notes = append(r.Notes, a.String())
 	}
 	if seen.Unavailable != nil && len(r.Damage) == 0 {
-		f := phases.Finding{What: "no control plane reaches the API, and the cause is not known", Why: seen.Unavailable.Error()}.
-			With(nodeinfo.Operator.Look("read the logs of etcd and the API servers, which this collects", "hactl cluster support support.tar.gz"))
+		f := faults.Finding{What: "no control plane reaches the API, and the cause is not known", Why: seen.Unavailable.Error()}.
+			With(faults.Operator.Look("read the logs of etcd and the API servers, which this collects", "hactl cluster support support.tar.gz"))
 		if len(run.fleet.Silent) > 0 {
-			f = f.With(nodeinfo.Say("if control planes are gone for good: hactl cluster recover"))
+			f = f.With(faults.Say("if control planes are gone for good: hactl cluster recover"))
 		}
 		r.Findings = append(r.Findings, f)
 	}
@@ -347,12 +348,12 @@ func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.
 		lead := run.fleet.Host(seen.Examiner)
 		run.fleet.BeginStage("check", 1)
 		err := run.fleet.Track(lead.Name, "check", func() (err error) {
-			r.Check, run.changes, err = proof.Examine(ctx, run.fleet, lead, proof.Options{Limit: limit})
+			r.Check, run.changes, err = podcheck.Examine(ctx, run.fleet, lead, podcheck.Options{Limit: limit})
 			return err
 		})
 		if err != nil {
 			fault := failure.AsFault(err)
-			r.Findings = append(r.Findings, phases.Finding{What: "the check could not run", Why: fault.Error(), Fix: fault.Fixes.InWords()})
+			r.Findings = append(r.Findings, faults.Finding{What: "the check could not run", Why: fault.Error(), Fix: fault.Fixes.InWords()})
 		}
 	}
 }
@@ -386,7 +387,7 @@ func (run *repairRun) end(ctx context.Context, r *RepairResult, seen *observe.Ex
 }
 
 // standingFindings returns those of a new status, or else of the earlier one.
-func (run *repairRun) standingFindings(ctx context.Context, earlier *health.Status) []phases.Finding {
+func (run *repairRun) standingFindings(ctx context.Context, earlier *health.Status) []faults.Finding {
 	status, _, err := observe.Status(ctx, run.planes())
 	if err == nil {
 		return status.Findings
@@ -394,6 +395,6 @@ func (run *repairRun) standingFindings(ctx context.Context, earlier *health.Stat
 	if findings := earlier.Findings[min(len(earlier.Damage), len(earlier.Findings)):]; len(findings) > 0 {
 		return findings
 	}
-	unknown := phases.Finding{What: "there is no status after the check", Why: err.Error()}
-	return []phases.Finding{unknown.With(nodeinfo.Operator.Look("see whether the cluster works", "hactl cluster status"))}
+	unknown := faults.Finding{What: "there is no status after the check", Why: err.Error()}
+	return []faults.Finding{unknown.With(faults.Operator.Look("see whether the cluster works", "hactl cluster status"))}
 }

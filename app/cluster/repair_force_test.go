@@ -10,9 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 func TestReinstalledNodeKeepsItsLabels(t *testing.T) {
@@ -47,7 +47,7 @@ func TestRuntimesAreRebuiltInTurn(t *testing.T) {
 		}
 		s.Before = func(_ *clustertest.Machine, line string) error {
 			if strings.Contains(line, "--await-pods") {
-				return phases.CodeTimeout.Fault("its pods are not back", nil)
+				return faults.CodeTimeout.Fault("its pods are not back", nil)
 			}
 			return nil
 		}
@@ -63,7 +63,7 @@ func TestDamageThatShowsDuringTheCheckIsMended(t *testing.T) {
 			if strings.Contains(line, "check start") {
 				once.Do(func() {
 					s.damage("worker-1", lostFile("/etc/unit", nodeinfo.Write))
-					err = phases.CodeFailed.Fault("no pod starts", nil)
+					err = faults.CodeFailed.Fault("no pod starts", nil)
 				})
 			}
 			return err
@@ -76,11 +76,11 @@ func TestDamageThatShowsDuringTheCheckIsMended(t *testing.T) {
 func TestRepairWaitsForANodeThatReportsItsDamageLate(t *testing.T) {
 	for name, c := range map[string]struct {
 		notReadyFor time.Duration
-		code        phases.Code
+		code        faults.Code
 		says        string
 	}{
 		"Recovers": {10 * time.Second, 0, "Repaired."},
-		"Stays":    {time.Hour, phases.CodeFailed, "worker-1: the node is not ready"},
+		"Stays":    {time.Hour, faults.CodeFailed, "worker-1: the node is not ready"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			damageable(t, func(s *site) {
@@ -131,8 +131,8 @@ func TestRepairIsNotDoneWithoutAStatusAfterTheCheck(t *testing.T) {
 				}
 				seen := s.repair()
 				s.Before = nil
-				s.diagnose().exits(phases.CodeFailed)
-				seen.exits(phases.CodeFailed).lacks("Repaired.")
+				s.diagnose().exits(faults.CodeFailed)
+				seen.exits(faults.CodeFailed).lacks("Repaired.")
 			})
 		})
 	}
@@ -143,6 +143,6 @@ func TestAdviceOfTheCheckForANodeOutsideTheFile(t *testing.T) {
 		s.apply().exits(0)
 		s.file = withoutLine(s.file, "name: worker-1")
 		s.powerOff("worker-1")
-		s.repair().exits(phases.CodeFailed, "log in to worker-1").lacks("hactl cluster ssh worker-1")
+		s.repair().exits(faults.CodeFailed, "log in to worker-1").lacks("hactl cluster ssh worker-1")
 	})
 }

@@ -8,7 +8,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -21,7 +22,7 @@ const (
 func lostFile(file string, remedy nodeinfo.Remedy) nodeinfo.Damage {
 	return nodeinfo.Damage{
 		Kind: nodeinfo.KindFile, Thing: file, Condition: nodeinfo.Missing, Remedies: []nodeinfo.Remedy{remedy},
-		Fix: nodeinfo.Words("bring it back by hand"),
+		Fix: faults.Words("bring it back by hand"),
 	}
 }
 

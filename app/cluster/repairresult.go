@@ -4,11 +4,11 @@ import (
 	"io"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // RepairResult is the result of Repair. Its stages are those that have run, or else those that would.
@@ -25,9 +25,9 @@ type RepairResult struct {
 }
 
 // Code is 1 unless the cluster works, and nothing is left.
-func (r *RepairResult) Code() phases.Code {
+func (r *RepairResult) Code() faults.Code {
 	if len(r.Damage)+len(r.Skipped)+len(r.Findings) > 0 || r.Check != nil && !r.Check.Works {
-		return phases.CodeFailed
+		return faults.CodeFailed
 	}
 	return 0
 }

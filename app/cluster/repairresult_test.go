@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/step"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 // reinstallReservedWorker reinstalls worker-1 after someone has labeled, tainted and cordoned its Node.
@@ -89,9 +89,9 @@ func TestRepairComparesTheClockOfAReinstalledControlPlane(t *testing.T) {
 		s.wipe("cp-3")
 		s.Machines["cp-3"].ClockAhead = 3 * time.Minute
 		s.in.Lost = []string{"cp-3"}
-		s.apply().exits(phases.CodePreflight, "cp-3: its clock differs")
+		s.apply().exits(faults.CodePreflight, "cp-3: its clock differs")
 		s.in.Lost = nil
-		s.repair().exits(phases.CodeFailed, "cp-3 cannot join again", "its clock differs", "timedatectl")
+		s.repair().exits(faults.CodeFailed, "cp-3 cannot join again", "its clock differs", "timedatectl")
 		s.neverRan("cp-3: hactl join")
 		s.Machines["cp-3"].ClockAhead = 0
 		s.repair().exits(0, "Repaired.")
@@ -147,7 +147,7 @@ func TestRepairBesideAWrongClockBeginsNoJoinThatFails(t *testing.T) {
 					s.repair().exits(0, "Repaired.")
 					return
 				}
-				s.repair().exits(phases.CodeFailed, "cp-3 cannot join again", "its clock differs", "first see to cp-3")
+				s.repair().exits(faults.CodeFailed, "cp-3 cannot join again", "its clock differs", "first see to cp-3")
 				s.neverRan("cp-4: hactl join")
 				s.Machines["cp-3"].ClockAhead = 0
 				s.repair().exits(0, "Repaired.")
@@ -162,9 +162,9 @@ func TestRepairJudgesTheFilesOfAnotherPodNetworkAsApplyDoes(t *testing.T) {
 		s.wipe("cp-3")
 		s.Machines["cp-3"].CNIFiles = []string{"05-cilium.conflist"}
 		s.in.Lost = []string{"cp-3"}
-		s.apply().exits(phases.CodeUnsafe, "it has another pod network")
+		s.apply().exits(faults.CodeUnsafe, "it has another pod network")
 		s.in.Lost = nil
-		s.repair().exits(phases.CodeFailed, "cp-3 cannot join again", "05-cilium.conflist").neverRan("cp-3: hactl join")
+		s.repair().exits(faults.CodeFailed, "cp-3 cannot join again", "05-cilium.conflist").neverRan("cp-3: hactl join")
 	})
 }
 
@@ -174,7 +174,7 @@ func TestRepairClaimsNoLostQuorumForANewHost(t *testing.T) {
 		s.apply().exits(0)
 		s.add("etcd-4", "etcd")
 		s.powerOff("etcd-2", "cp-1", "cp-2", "cp-3")
-		s.repair().exits(phases.CodeFailed, "etcd-4 is not in service").lacks("etcd has no quorum")
+		s.repair().exits(faults.CodeFailed, "etcd-4 is not in service").lacks("etcd has no quorum")
 	})
 }
 
@@ -183,6 +183,6 @@ func TestRepairBesideADeadMemberBeginsNoJoinThatFails(t *testing.T) {
 		s.createFiveStrictPlanes()
 		s.powerOff("cp-3")
 		s.wipe("cp-4")
-		s.repair().exits(phases.CodeFailed, "cp-4 cannot join again", "first see to cp-3").lacks("cp-1 cannot join").unchanged()
+		s.repair().exits(faults.CodeFailed, "cp-4 cannot join again", "first see to cp-3").lacks("cp-1 cannot join").unchanged()
 	})
 }

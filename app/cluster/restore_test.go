@@ -3,8 +3,8 @@ package cluster_test
 import (
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestWhichSnapshotsAreForeign(t *testing.T) {
@@ -17,16 +17,16 @@ func TestWhichSnapshotsAreForeign(t *testing.T) {
 	for name, c := range map[string]struct {
 		before  func(*site)
 		allowed bool
-		code    phases.Code
+		code    faults.Code
 		says    string
 	}{
-		"OtherCluster": {before: func(*site) {}, code: phases.CodeUnsafe, says: "of another cluster"},
+		"OtherCluster": {before: func(*site) {}, code: faults.CodeUnsafe, says: "of another cluster"},
 		"Allowed":      {before: func(*site) {}, allowed: true, says: "keys-before-recovery"},
 		"BeforeRotation": {before: func(s *site) {
 			s.wipe("cp-1")
 			s.Machines["cp-3"].RotatedCACertHashes = []string{other, s.Machines["cp-3"].CACertHash}
 		}},
-		"WorkersAgree": {before: wipeAll, code: phases.CodeUnsafe, says: "of another cluster"},
+		"WorkersAgree": {before: wipeAll, code: faults.CodeUnsafe, says: "of another cluster"},
 		"OneWorker": {before: func(s *site) {
 			wipeAll(s)
 			s.wipe("worker-2")

@@ -9,14 +9,14 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/shell"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/shell"
 )
 
 // Result is a plan, before or after it has run.
@@ -47,9 +47,9 @@ type Result struct {
 }
 
 // Code is 1 if something that the file asks for had to be skipped, or if the cluster is damaged or needs attention.
-func (r *Result) Code() phases.Code {
+func (r *Result) Code() faults.Code {
 	if len(r.Skipped)+len(r.Damage)+len(r.Findings) > 0 || r.FailOnSteps && len(r.Stages) > 0 {
-		return phases.CodeFailed
+		return faults.CodeFailed
 	}
 	return 0
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/etcd/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -82,7 +83,7 @@ func TestNeitherSideIsAdvised(t *testing.T) {
 	}{
 		"DamagedRecord": {func(s *site) {
 			s.recoverOnThird()
-			s.Machines["cp-3"].Disk[nodeinfo.HistoryFile] = `{"records": [{"clusterID`
+			s.Machines["cp-3"].Disk[history.HistoryFile] = `{"records": [{"clusterID`
 		}, "the record of recoveries on cp-3 cannot be read"},
 		"EarlierRelease": {func(s *site) {
 			s.Forgetful = true
@@ -104,9 +105,9 @@ func TestWorkersWordAboutARecoveryCountsForNothing(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
 		s.Machines["worker-1"].Lie = func(f *nodeinfo.Facts) {
-			f.Recovery = &nodeinfo.Recovery{Kind: nodeinfo.GoingBack, Began: time.Now(), Lead: "cp-1", Arguments: []string{"evil"}}
+			f.Recovery = &history.Recovery{Kind: history.GoingBack, Began: time.Now(), Lead: "cp-1", Arguments: []string{"evil"}}
 			f.Pending = []nodeinfo.Pending{{Operation: "cluster-recovery"}}
-			f.Etcd.History = &nodeinfo.History{Damaged: true}
+			f.Etcd.History = &history.History{Damaged: true}
 		}
 		s.diagnose().exits(0).lacks("recover")
 		s.apply().exits(0, "Nothing to do")
@@ -154,7 +155,7 @@ func TestHostThatMissedTheEndOfARecoveryReopensNone(t *testing.T) {
 		from, _ := s.monday()
 		s.in.AllowDataLoss = true
 		s.Machines["cp-3"].Hinder = func(exchange string) error {
-			if strings.HasPrefix(exchange, "rm -f "+nodeinfo.RecoveryFile) {
+			if strings.HasPrefix(exchange, "rm -f "+history.RecoveryFile) {
 				return errors.New("it fails")
 			}
 			return nil
@@ -162,7 +163,7 @@ func TestHostThatMissedTheEndOfARecoveryReopensNone(t *testing.T) {
 		s.recover(from).exits(1, "do not repeat the recovery")
 		s.Machines["cp-3"].Hinder = nil
 		s.diagnose().lacks(goingBackIsUnfinished)
-		s.apply().exits(0).ran("cp-3: rm -f " + nodeinfo.RecoveryFile)
+		s.apply().exits(0).ran("cp-3: rm -f " + history.RecoveryFile)
 	})
 }
 

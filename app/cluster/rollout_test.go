@@ -8,9 +8,9 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 func TestReconfigure(t *testing.T) {
@@ -149,7 +149,7 @@ func TestFailedRestartEndsTheRun(t *testing.T) {
 		s.createAt("v1.36.5")
 		s.failOn("cp-2", "upgrade node", errors.New("the API server was rolled back"))
 		s.apply().exits(1, "cp-2: upgrade node: the API server was rolled back").neverRan("cp-3")
-		s.failOn("worker-1", "upgrade node --kubelet", phases.CodeTimeout.Fault("PodDisruptionBudget db blocks", nil))
+		s.failOn("worker-1", "upgrade node --kubelet", faults.CodeTimeout.Fault("PodDisruptionBudget db blocks", nil))
 		s.apply().exits(4, "PodDisruptionBudget db").neverRan("worker-2: hactl upgrade node --kubelet")
 		s.Before = nil
 		s.apply().exits(0).allRun("v1.37.1")

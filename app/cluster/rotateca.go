@@ -9,16 +9,16 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/certs"
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/rotateca"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/certs/rotateca"
 )
 
 // maxKeyFile is the largest size of a supplied key or certificate, in bytes.
@@ -58,12 +58,12 @@ func readKeys(dir string, names []string) (map[string][]byte, error) {
 			continue
 		}
 		if err != nil {
-			return nil, phases.CodeUsage.Fault("cannot read "+name+" in "+dir, err, "check --from")
+			return nil, faults.CodeUsage.Fault("cannot read "+name+" in "+dir, err, "check --from")
 		}
 		files[name] = data
 	}
 	if len(files) == 0 {
-		return nil, phases.CodeUsage.Fault(dir+" has none of the keys to rotate", nil, "name the files like these: "+strings.Join(names, ", "))
+		return nil, faults.CodeUsage.Fault(dir+" has none of the keys to rotate", nil, "name the files like these: "+strings.Join(names, ", "))
 	}
 	return files, nil
 }

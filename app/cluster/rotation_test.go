@@ -8,9 +8,9 @@ import (
 
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 var allKeys = certs.RotateInput{Keys: []string{"all"}}
@@ -31,7 +31,7 @@ func TestRotateCA(t *testing.T) {
 		equal(t, "the key is in a command line", false, strings.Contains(fmt.Sprint(s.Calls), clustertest.RotationKey))
 
 		s.add("etcd-4", "etcd")
-		s.apply().exits(phases.CodeUnsafe, "etcd-4", "during a CA rotation").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "etcd-4", "during a CA rotation").unchanged()
 		s.rotateCA(certs.RotateInput{Finish: true}).exits(0, "Done.")
 		equal(t, "rotation", nil, s.Rotation())
 	})
@@ -52,7 +52,7 @@ func TestRotateCAResumes(t *testing.T) {
 		}
 		for _, o := range []certs.RotateInput{allKeys, {Finish: true}} {
 			for r := s.rotateCA(o); r.code != 0; r = s.rotateCA(o) {
-				r.exits(phases.CodeFailed, "power cut")
+				r.exits(faults.CodeFailed, "power cut")
 			}
 		}
 		equal(t, "rotation", nil, s.Rotation())
@@ -66,10 +66,10 @@ func TestRotateCAWithSuppliedKeys(t *testing.T) {
 		o := allKeys
 		o.From = s.dir
 		s.writeLocal("root.key", "not for the cluster")
-		s.rotateCA(o).exits(phases.CodeUsage, "has none of the keys").unchanged()
+		s.rotateCA(o).exits(faults.CodeUsage, "has none of the keys").unchanged()
 		s.writeLocal("sa.key", "supplied key")
 		s.failOn("cp-2", "certs", errors.New("disk full"))
-		s.rotateCA(o).exits(phases.CodeFailed, "cp-2", "disk full")
+		s.rotateCA(o).exits(faults.CodeFailed, "cp-2", "disk full")
 		s.ran("cp-1: certs rotate-ca all --from /run/", "cp-1: rm -rf /run/")
 		s.neverRan("root.key")
 		s.Before = nil
@@ -81,16 +81,16 @@ func TestRotateCAWithSuppliedKeys(t *testing.T) {
 func TestRotateCARefusals(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
-		s.rotateCA(certs.RotateInput{}).exits(phases.CodeUsage, "name the keys").unchanged()
-		s.rotateCA(certs.RotateInput{Keys: []string{"--finish"}}).exits(phases.CodeUsage).unchanged()
+		s.rotateCA(certs.RotateInput{}).exits(faults.CodeUsage, "name the keys").unchanged()
+		s.rotateCA(certs.RotateInput{Keys: []string{"--finish"}}).exits(faults.CodeUsage).unchanged()
 		s.Machines["worker-1"].Off = true
-		s.rotateCA(allKeys).exits(phases.CodeUnsafe, "worker-1").unchanged()
+		s.rotateCA(allKeys).exits(faults.CodeUnsafe, "worker-1").unchanged()
 		s.Machines["worker-1"].Off = false
 
 		s.edit("- {name: worker-1", "# {name: worker-1")
-		s.rotateCA(allKeys).exits(phases.CodeFailed, "does not list", "worker-1")
+		s.rotateCA(allKeys).exits(faults.CodeFailed, "does not list", "worker-1")
 		s.writeLocal("sa.key", "old key")
 		s.set("Hosts", "files: [{from: sa.key, to: /etc/kubernetes/pki/sa.key}]")
-		s.rotateCA(allKeys).exits(phases.CodeUnsafe, "write the old").unchanged()
+		s.rotateCA(allKeys).exits(faults.CodeUnsafe, "write the old").unchanged()
 	})
 }

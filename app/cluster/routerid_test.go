@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func (s *site) routerID(host string) int { return s.Machines[host].LoadBalancer.RouterID }
@@ -48,9 +48,9 @@ func TestUnknownRouterIDIsNamed(t *testing.T) {
 		s.createWithID51()
 		s.wipe("lb-1")
 		s.Machines["lb-2"].Off = true
-		s.apply().exits(phases.CodeFailed, "because the ID of lb-2 is not known")
+		s.apply().exits(faults.CodeFailed, "because the ID of lb-2 is not known")
 		s.Machines["lb-2"].Off = false
-		s.apply().exits(phases.CodeFailed, "lb-2 has 51", "set keepalived.routerID")
+		s.apply().exits(faults.CodeFailed, "lb-2 has 51", "set keepalived.routerID")
 		s.set("Hosts", "keepalived: {routerID: 51}")
 		s.apply().exits(0)
 		equal(s, "the partner's ID", s.routerID("lb-1"), s.routerID("lb-2"))
@@ -79,6 +79,6 @@ func TestStatusNamesAnotherGroupOfBalancerHosts(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.createWithID51()
 		s.Machines["lb-2"].LoadBalancer.RouterIDTaken = true
-		s.saw(cluster.Status(s.Context(), s.input())).exits(phases.CodeFailed, "router ID 51", "lb-2", "keepalived.routerID")
+		s.saw(cluster.Status(s.Context(), s.input())).exits(faults.CodeFailed, "router ID 51", "lb-2", "keepalived.routerID")
 	})
 }

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 // description is a cluster's file in a form that is easy to edit.
@@ -222,7 +222,7 @@ func (c *scenario) retireBalancers() {
 	}
 }
 
-var errHostKey = phases.CodeUnsafe.Fault("the SSH host key has changed", errors.New("strict checking"), "remove its old key with ssh-keygen -R")
+var errHostKey = faults.CodeUnsafe.Fault("the SSH host key has changed", errors.New("strict checking"), "remove its old key with ssh-keygen -R")
 
 // failures are what happens to a host.
 var failures = []struct {

@@ -12,11 +12,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 func encodeJSON(t testing.TB, r *cluster.Result) string {
@@ -110,7 +110,7 @@ func TestHarmfulSettingReachesOneHost(t *testing.T) {
 		s.addWorkers(3)
 		s.apply().exits(0)
 		s.set("Hosts", "sysctls: {vm.missing: 1}")
-		s.apply().exits(phases.CodePreflight, "worker-3", "vm.missing").unchanged()
+		s.apply().exits(faults.CodePreflight, "worker-3", "vm.missing").unchanged()
 		s.edit("vm.missing", "vm.swappiness")
 		s.After = func(change string) {
 			if strings.HasPrefix(change, "worker-1: hactl node configure") {
@@ -154,12 +154,12 @@ func TestUpdateTakesOneNodeFirst(t *testing.T) {
 		s.apply().exits(0)
 		file := s.file
 		for version, want := range map[string]struct {
-			code phases.Code
+			code faults.Code
 			text string
 		}{
-			clustertest.DoesNotStart: {phases.CodeFailed, "does not work with containerd"},
-			clustertest.BreaksPods:   {phases.CodeFailed, "rolled back: worker-1"},
-			clustertest.NeverReady:   {phases.CodeTimeout, "rolled back: worker-1"},
+			clustertest.DoesNotStart: {faults.CodeFailed, "does not work with containerd"},
+			clustertest.BreaksPods:   {faults.CodeFailed, "rolled back: worker-1"},
+			clustertest.NeverReady:   {faults.CodeTimeout, "rolled back: worker-1"},
 		} {
 			s.edit("v2.4.2", version)
 			s.apply().exits(want.code, want.text)

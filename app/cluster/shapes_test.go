@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/shared/drain/draintest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain/draintest"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 func excepting(words string) map[string]string { return map[string]string{"hactl.io/drain": words} }
@@ -39,7 +39,7 @@ func TestClosedBudget(t *testing.T) {
 		s.markAbsent("worker-1")
 		s.showPlan().exits(0, "the disruption budget db, which allows no eviction", "hactl.io/drain=ignore-budget")
 		s.in.AllowDisruption = true
-		s.apply().exits(phases.CodeTimeout, "hactl.io/drain=ignore-budget")
+		s.apply().exits(faults.CodeTimeout, "hactl.io/drain=ignore-budget")
 		s.in.AllowDisruption = false
 		s.set("Hosts", "drainExceptions: [{workload: shop/db, allow: [ignore-budget]}, {workload: shop/bd, allow: [not-awaited]}]")
 		s.showPlan().exits(0, "Deployment shop/db has the exception ignore-budget", "the exception for shop/bd matches no pod")
@@ -50,13 +50,13 @@ func TestClosedBudget(t *testing.T) {
 func TestAnExceptionIsForOneWorkload(t *testing.T) {
 	flux := &draintest.App{Name: "flux", Replicas: 2, Standby: true}
 	withShapes(t, 2, []*draintest.App{flux, {Name: "web", Replicas: 2}}, func(s *site) {
-		o := s.rebootAll().exits(phases.CodeUnsafe, "deployment/flux hactl.io/drain=may-go-down")
+		o := s.rebootAll().exits(faults.CodeUnsafe, "deployment/flux hactl.io/drain=may-go-down")
 		o.unchanged()
 		if strings.Index(o.text, "--allow-disruption") < strings.Index(o.text, "may-go-down") {
 			t.Errorf("the widest way out is not the last:\n%s", o.text)
 		}
 		flux.Annotations = excepting("may-go-dwon")
-		s.rebootAll().exits(phases.CodeUsage, "shop/flux is misspelled", "may-go-dwon").unchanged()
+		s.rebootAll().exits(faults.CodeUsage, "shop/flux is misspelled", "may-go-dwon").unchanged()
 		flux.Annotations = excepting("may-go-down")
 		s.rebootAll().exits(0)
 		equal(t, "outages", []string{"flux"}, slices.Compact(s.Applications.Outages))
@@ -87,9 +87,9 @@ func TestARepeatedRunRemembers(t *testing.T) {
 		withShapes(t, 3, []*draintest.App{vault}, func(s *site) {
 			vault.Crashes = true
 			same := cluster.RebootOptions{BootedBefore: time.Now()}
-			s.reboot(same).exits(phases.CodeTimeout, "2 of 3 pods are ready")
-			s.reboot(same).exits(phases.CodeTimeout, "since the drain of worker-1")
-			s.apply().exits(phases.CodeTimeout, "since the drain of worker-1")
+			s.reboot(same).exits(faults.CodeTimeout, "2 of 3 pods are ready")
+			s.reboot(same).exits(faults.CodeTimeout, "since the drain of worker-1")
+			s.apply().exits(faults.CodeTimeout, "since the drain of worker-1")
 			equal(t, name+": evictions", []string{"vault-2"}, s.Applications.Evictions)
 			vault.Crashes = false
 			wayOut(s, vault)
@@ -117,8 +117,8 @@ func TestABadBootReachesOneHost(t *testing.T) {
 			}
 		}
 		same := cluster.RebootOptions{BootedBefore: time.Now()}
-		s.reboot(same).exits(phases.CodeFailed, "no further node").neverRan("cp-2: hactl node reboot")
-		s.reboot(same).exits(phases.CodeFailed, "since the last change of cp-1").neverRan("cp-2: hactl node reboot")
+		s.reboot(same).exits(faults.CodeFailed, "no further node").neverRan("cp-2: hactl node reboot")
+		s.reboot(same).exits(faults.CodeFailed, "since the last change of cp-1").neverRan("cp-2: hactl node reboot")
 		s.Machines["cp-1"].Breaks = ""
 		s.reboot(same).exits(0)
 	})
@@ -135,7 +135,7 @@ func TestABadConfigurationIsTakenBack(t *testing.T) {
 			}
 		}
 		s.set("ClusterConfiguration", `scheduler: {extraArgs: [{name: v, value: "9"}]}`)
-		s.apply().exits(phases.CodeFailed, "rolled back: cp-1").neverRan("cp-2: hactl node refresh")
+		s.apply().exits(faults.CodeFailed, "rolled back: cp-1").neverRan("cp-2: hactl node refresh")
 		equal(t, "the scheduler's flags", before, len(s.Config.Scheduler.ExtraArgs))
 	})
 }

@@ -15,10 +15,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/firewall"
 )
 
 const webManifest = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 1}}"
@@ -92,7 +92,7 @@ func TestTakeoverOfRelease(t *testing.T) {
 		s.in.AllowDowngrade = true
 		s.apply().exits(1).unchanged()
 		s.in.AllowTakeover, s.in.AllowDowngrade = true, false
-		s.apply().exits(phases.CodeUnsafe, "--allow-downgrade").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "--allow-downgrade").unchanged()
 		s.in.AllowDowngrade = true
 		s.apply().exits(0).ran("cp-1: node chart app")
 	})
@@ -189,11 +189,11 @@ func TestFilesOfAnotherNetwork(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.input()
 		s.Machines["worker-1"].CNIFiles = []string{"10-calico.conflist"}
-		s.apply().exits(phases.CodeUnsafe, "worker-1", "/etc/cni/net.d/10-calico.conflist").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "worker-1", "/etc/cni/net.d/10-calico.conflist").unchanged()
 		s.edit("podNetwork: flannel", "podNetwork: calico")
 		s.addChart("calico", "")
 		s.Machines["cp-2"].CNIFiles = []string{"10-a.conflist"}
-		s.apply().exits(phases.CodeUnsafe, "cp-2: it has another pod network").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "cp-2: it has another pod network").unchanged()
 		s.Machines["cp-2"].CNIFiles = nil
 		s.apply().exits(0)
 		s.saw(cluster.Reset(s.Context(), s.input())).exits(0, "leaves /etc/cni/net.d/10-calico.conflist on worker-1", "reboot")
@@ -206,7 +206,7 @@ func TestFurtherPortsAreTried(t *testing.T) {
 		s.edit("podNetwork: calico\n", "")
 		s.input()
 		s.Machines["worker-1"].Closed = []firewall.Opening{"4789/udp", "5473/tcp"}
-		s.apply().exits(phases.CodePreflight, "4789/udp from", "5473/tcp from").unchanged()
+		s.apply().exits(faults.CodePreflight, "4789/udp from", "5473/tcp from").unchanged()
 		s.Machines["worker-1"].Firewall = "ufw"
 		s.apply().exits(0).ran("worker-1: node prepare phase firewall --open-firewall --open-port 4789/udp --open-port 5473/tcp")
 	})

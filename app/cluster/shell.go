@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
-	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/app/cluster/remote/ssh"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // Streams are those of a command on a host. Each may be nil.
@@ -36,7 +36,7 @@ func hostsNamed(s *Spec, name string) ([]spec.Host, error) {
 	for _, h := range s.Hosts {
 		names = append(names, h.Name)
 	}
-	return nil, phases.CodeUsage.Fault(fmt.Sprintf("the file has no host %.80q", name), nil, "name one of these: "+report.Names(names, report.Most))
+	return nil, faults.CodeUsage.Fault(fmt.Sprintf("the file has no host %.80q", name), nil, "name one of these: "+report.Names(names, report.Most))
 }
 
 // dialFirst logs in to the first of the named hosts that lets it. It copies nothing there, so it

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/etcd/history"
 )
 
 // asksForNone checks the commands that an operator tries first.
@@ -20,9 +20,9 @@ func (s *site) asksForNone(hosts ...string) {
 func TestReplacedHostsStayOffWhateverHappensToTheSurvivor(t *testing.T) {
 	for name, happen := range map[string]func(*site){
 		"DamagedData":   func(s *site) { s.spoilMember("cp-3") },
-		"DamagedRecord": func(s *site) { s.Machines["cp-3"].Disk[nodeinfo.HistoryFile] = "{" },
+		"DamagedRecord": func(s *site) { s.Machines["cp-3"].Disk[history.HistoryFile] = "{" },
 		"SplitWithoutAdvice": func(s *site) {
-			s.Machines["cp-1"].Disk[nodeinfo.HistoryFile] = "{"
+			s.Machines["cp-1"].Disk[history.HistoryFile] = "{"
 			s.powerOn("cp-1")
 		},
 	} {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/etcd/history"
 )
 
 // asksFor reports whether an output wants a host back.
@@ -75,7 +75,7 @@ func TestRecordThatNamesNoHostsKeepsThemOffToo(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.recoverOnThird()
 		disk := s.Machines["cp-3"].Disk
-		disk[nodeinfo.HistoryFile] = strings.ReplaceAll(disk[nodeinfo.HistoryFile], `"listed"`, `"unknown"`)
+		disk[history.HistoryFile] = strings.ReplaceAll(disk[history.HistoryFile], `"listed"`, `"unknown"`)
 		s.diagnose().exits(1, "cp-1 is no member; unless it is a new host, keep it off").lacks("bring")
 	})
 }

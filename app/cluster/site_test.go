@@ -18,14 +18,14 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/plan/step"
 	"github.com/hactl/hactl/cmd"
 	"github.com/hactl/hactl/config/kubeadm/kubeadmtest"
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
 )
 
 // site is a file from docs/examples, and simulated machines for its hosts.
@@ -173,7 +173,7 @@ func (s *site) writeLocal(name, content string) string {
 type outcome struct {
 	*site
 	text string
-	code phases.Code
+	code faults.Code
 }
 
 // result is that of any command.
@@ -191,7 +191,7 @@ func (s *site) saw(r result, err error) outcome {
 			s.Fatal(err)
 		}
 		o.text = text.String()
-		if judged, has := r.(interface{ Code() phases.Code }); has {
+		if judged, has := r.(interface{ Code() faults.Code }); has {
 			o.code = judged.Code()
 		}
 	}
@@ -201,7 +201,7 @@ func (s *site) saw(r result, err error) outcome {
 
 func (s *site) apply() outcome { return s.saw(cluster.Apply(s.Context(), s.input())) }
 
-func (o outcome) exits(code phases.Code, texts ...string) outcome {
+func (o outcome) exits(code faults.Code, texts ...string) outcome {
 	o.Helper()
 	if o.code != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(o.text, text) }) {
 		o.Fatalf("exit code %d, want %d and %q:\n%s\nafter:\n%s", o.code, code, texts, o.text, strings.Join(o.Changes, "\n"))

@@ -13,13 +13,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // A snapshot on its way to or from the operator has a name that begins with inTransit.
@@ -84,7 +84,7 @@ func SaveSnapshot(ctx context.Context, in Input, o SaveOptions) (*Received, erro
 			return receive(ctx, f, h, *saved, cmp.Or(o.File, filepath.Join(o.Directory, name)))
 		}
 		problems.Add(h.Name, err)
-		if ctx.Err() != nil || failure.AsFault(err).Code() == phases.CodeUsage { // the others would say the same
+		if ctx.Err() != nil || failure.AsFault(err).Code() == faults.CodeUsage { // the others would say the same
 			break
 		}
 	}
@@ -172,7 +172,7 @@ func receive(ctx context.Context, f *fleet.Fleet, h *fleet.Host, from snapshot.S
 		})
 	})
 	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), error(phases.CodeFailed.Fault(
+		return nil, cmp.Or(context.Cause(ctx), error(faults.CodeFailed.Fault(
 			"the snapshot of "+h.Name+" has not arrived, so "+file+" was not written", err, "run the same command again")))
 	}
 	return &Received{File: file, Host: h.Name, Size: from.Size, Head: from.Head}, nil

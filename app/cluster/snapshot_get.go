@@ -8,12 +8,12 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/app/etcd"
-	"github.com/hactl/hactl/phases/shared/recreate"
+	"github.com/hactl/hactl/internal/node/recreate"
 )
 
 // Selection names objects of a snapshot; see recreate.ParseQuery.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 func TestObjectsAreReadOnAControlPlane(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/plan"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // unlockLocal describes a file of this machine, and prepares the key with which a host opens it.
@@ -37,7 +37,7 @@ func unlockOn(ctx context.Context, h *fleet.Host, file string, from Snapshot) (S
 	}
 	from = plan.Describe(from, head)
 	if plan.IsPlain(from) && from.KeyFlag != "" { // anyone who can write where the snapshots are could have made it
-		return from, phases.CodeUnsafe.Fault(from.File+" is not encrypted, although a key to open it is given", nil,
+		return from, faults.CodeUnsafe.Fault(from.File+" is not encrypted, although a key to open it is given", nil,
 			"if it was saved without encryption, leave out "+from.KeyFlag, "if not, use another snapshot: hactl cluster snapshot list")
 	}
 	if plan.IsPlain(from) {

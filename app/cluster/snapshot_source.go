@@ -8,14 +8,14 @@ import (
 	"os"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/s3"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/s3"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // source is a snapshot that the operator has named, and the place where it is.
@@ -46,7 +46,7 @@ func (in Input) resolve(ctx context.Context, f *fleet.Fleet, from Snapshot) (*so
 		return &source{Snapshot: from, discard: func() {}}, err
 	}
 	found, err := findSnapshot(ctx, f, in.Spec, from.File)
-	if fault, is := errors.AsType[*phases.Fault](err); is && from.File != Latest {
+	if fault, is := errors.AsType[*faults.Fault](err); is && from.File != Latest {
 		fault.What += ", and this directory has no such file"
 	}
 	if err != nil {

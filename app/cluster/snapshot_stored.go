@@ -14,19 +14,20 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/history"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/port/s3"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/port/s3"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // Latest stands for the name of the latest snapshot that has the cluster's keys, and no data that a recovery has given up.
@@ -46,13 +47,13 @@ type Snapshots struct {
 	// Snapshots has the latest first.
 	Snapshots []StoredSnapshot `json:"snapshots"`
 	// Problems are about hosts whose snapshots are not known.
-	Problems []phases.Finding `json:"problems,omitempty"`
+	Problems []faults.Finding `json:"problems,omitempty"`
 }
 
 // Code is 1 if the list may be incomplete.
-func (r *Snapshots) Code() phases.Code {
+func (r *Snapshots) Code() faults.Code {
 	if len(r.Problems) > 0 {
-		return phases.CodeFailed
+		return faults.CodeFailed
 	}
 	return 0
 }
@@ -114,7 +115,7 @@ func listSnapshots(ctx context.Context, f *fleet.Fleet, s *Spec) *Snapshots {
 	slices.SortFunc(r.Snapshots, func(a, b StoredSnapshot) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host)) })
 	if err := problems.Err(); err != nil {
 		fault := failure.AsFault(err)
-		r.Problems = []phases.Finding{{What: "some snapshots may be missing from the list", Why: fault.Error(), Fix: fault.Fixes.InWords()}}
+		r.Problems = []faults.Finding{{What: "some snapshots may be missing from the list", Why: fault.Error(), Fix: fault.Fixes.InWords()}}
 	}
 	return r
 }
@@ -136,7 +137,7 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 		timely := slices.IndexFunc(list.Snapshots, func(s StoredSnapshot) bool { return matches(s) && !isPostdated(ctx, f, s) })
 		if timely > i {
 			passed := list.Snapshots[i]
-			f.Notify(Event{Kind: phases.Warning, Host: passed.Host, Reason: passed.Name + " is from the future, and so not the latest"})
+			f.Notify(Event{Kind: workflow.Warning, Host: passed.Host, Reason: passed.Name + " is from the future, and so not the latest"})
 			i = timely
 		}
 	}
@@ -144,7 +145,7 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 	for _, p := range list.Problems {
 		why = errors.New(p.Why)
 		if i >= 0 && name == Latest {
-			f.Notify(Event{Kind: phases.Warning, Host: list.Snapshots[i].Host, Reason: "another host may have a later snapshot: " + p.Why})
+			f.Notify(Event{Kind: workflow.Warning, Host: list.Snapshots[i].Host, Reason: "another host may have a later snapshot: " + p.Why})
 		}
 	}
 	if i >= 0 {
@@ -154,7 +155,7 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 	if dir := s.Snapshots.Directory(); s3.IsObject(dir) && why != nil { // a reinstalled host lacks the credentials
 		fixes[1] = "or read the bucket on your machine, with hactl etcd snapshot list and copy: hactl help etcd-snapshots.md"
 	}
-	return nil, phases.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why, fixes...)
+	return nil, faults.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why, fixes...)
 }
 
 // readLineage returns the records of the recoveries that have made the hosts' data. If no member has data, as with
@@ -241,13 +242,13 @@ type Rehearsed struct {
 	ForKMS        int `json:"kmsObjects"`
 	KeysElsewhere int `json:"objectsWithKeysElsewhere,omitempty"`
 	// Problems are why a restore would not bring back the whole cluster.
-	Problems []phases.Finding `json:"problems"`
+	Problems []faults.Finding `json:"problems"`
 }
 
 // Code is 1 if there are problems.
-func (r *Rehearsed) Code() phases.Code {
+func (r *Rehearsed) Code() faults.Code {
 	if len(r.Problems) > 0 {
-		return phases.CodeFailed
+		return faults.CodeFailed
 	}
 	return 0
 }

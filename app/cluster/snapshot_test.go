@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 const passphrase = "a long passphrase"

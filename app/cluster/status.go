@@ -8,22 +8,22 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
-	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/advice"
+	"github.com/hactl/hactl/app/cluster/failure"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/app/cluster/plan/diagnosis"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/etcd/split"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/shell"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // StatusResult is the result of Status.
@@ -36,7 +36,7 @@ type StatusResult struct {
 	Split    *split.Split `json:"split,omitempty"`
 	SplitFix []string     `json:"splitFix,omitempty"`
 	// Recovery is the one that is not finished, with the commands that end it.
-	Recovery *phases.Finding `json:"recovery,omitempty"`
+	Recovery *faults.Finding `json:"recovery,omitempty"`
 	// Damage are the causes that the hosts and the cluster's objects show.
 	Damage  []nodeinfo.Damage `json:"damage,omitempty"`
 	Healthy bool              `json:"healthy"`
@@ -46,7 +46,7 @@ type StatusResult struct {
 	Brief bool `json:"-"`
 
 	// unreachable is set if no host answers.
-	unreachable *phases.Fault
+	unreachable *faults.Fault
 }
 
 // HostStatus is how one host of the file is.
@@ -61,17 +61,17 @@ type HostStatus struct {
 	Fix []string `json:"fix,omitempty"`
 
 	// symptom is the kind of the problem, "" if that only repeats damage.
-	symptom phases.Symptom
+	symptom faults.Symptom
 }
 
 // The symptoms of a host.
 const (
-	hostSilent   phases.Symptom = "host-silent"
-	hostBusy     phases.Symptom = "host-busy"
-	hostStopped  phases.Symptom = "host-stopped"
-	hostNotSetUp phases.Symptom = "host-not-set-up"
-	hostUnlisted phases.Symptom = "host-unlisted"
-	hostFailing  phases.Symptom = "host-failing"
+	hostSilent   faults.Symptom = "host-silent"
+	hostBusy     faults.Symptom = "host-busy"
+	hostStopped  faults.Symptom = "host-stopped"
+	hostNotSetUp faults.Symptom = "host-not-set-up"
+	hostUnlisted faults.Symptom = "host-unlisted"
+	hostFailing  faults.Symptom = "host-failing"
 )
 
 // Status asks all hosts and one control plane. It takes no lock, so it works during an apply.
@@ -81,7 +81,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		return nil, err
 	}
 	defer f.Close()
-	if fault := in.unreachable(f, phases.CodeFailed); fault != nil {
+	if fault := in.unreachable(f, faults.CodeFailed); fault != nil {
 		r := &StatusResult{Hosts: in.hostsOf(f), Error: fault.Error(), unreachable: fault}
 		for _, h := range r.Hosts {
 			h.Problem, h.Fix = textfile.Foreign(f.Silent[h.Name].Error()), fault.Fixes.Texts()
@@ -207,11 +207,11 @@ func (r *StatusResult) addSplit(seen *observe.Examination) {
 		return
 	}
 	r.Cluster.Damage = nil
-	r.Cluster.Findings = []phases.Finding{*seen.Obstacle}
+	r.Cluster.Findings = []faults.Finding{*seen.Obstacle}
 	r.Cluster.Explain(r.Damage, diagnosis.RepairCommand)
 }
 
-func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *HostStatus) (_ phases.Symptom, problem string) {
+func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *HostStatus) (_ faults.Symptom, problem string) {
 	if err := f.Silent[h.Name]; err != nil {
 		if h.Fix = failure.AsFault(err).Fixes.Texts(); len(h.Fix) == 0 {
 			h.Fix = seen.Silence.Fixes([]string{h.Name}, "")
@@ -263,11 +263,11 @@ func describeDamage(own []nodeinfo.Damage) string {
 }
 
 // Code is 1 if something needs attention.
-func (r *StatusResult) Code() phases.Code {
+func (r *StatusResult) Code() faults.Code {
 	if r.Healthy {
 		return 0
 	}
-	return phases.CodeFailed
+	return faults.CodeFailed
 }
 
 // mostHosts is how many hosts the table of a status has.
@@ -328,7 +328,7 @@ func (r *StatusResult) printDetails(p *report.Printer) {
 		p.Line("no status of the cluster: %s", r.Error)
 		printDamage(p, r.Damage)
 		if r.Split != nil {
-			printFinding(p, "problem", phases.Finding{What: r.Split.What(), Why: r.Split.Error(), Fix: nodeinfo.Words(r.SplitFix...)})
+			printFinding(p, "problem", faults.Finding{What: r.Split.What(), Why: r.Split.Error(), Fix: faults.Words(r.SplitFix...)})
 		}
 	}
 	p.Line("")
@@ -340,13 +340,13 @@ func (r *StatusResult) problems() int {
 	if r.Healthy {
 		return 0
 	}
-	var findings []phases.Finding
+	var findings []faults.Finding
 	if r.Cluster != nil {
 		findings = r.Cluster.Findings
 	}
 	count := len(findings)
 	for _, h := range r.Hosts {
-		if h.Problem != "" && !slices.ContainsFunc(findings, func(f phases.Finding) bool { return f.Node == h.Name }) {
+		if h.Problem != "" && !slices.ContainsFunc(findings, func(f faults.Finding) bool { return f.Node == h.Name }) {
 			count++
 		}
 	}

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/profile"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/profile"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // reportAgainstFile adds the differences that cannot wait for the next plan. While a command is at work, they may be
@@ -21,8 +21,8 @@ import (
 func (r *StatusResult) reportAgainstFile(ctx context.Context, f *fleet.Fleet, seen *observe.Examination) {
 	found := unequalCopies(seen, r.Damage)
 	if missing := seen.MissingProtections(ctx, f); len(missing) > 0 {
-		off := phases.Finding{What: "the file asks for protection that is off: " + strings.Join(missing, ", "), Code: phases.ProtectionOff}
-		found = append(found, off.With(nodeinfo.Operator.Run("if your file is up to date", "hactl cluster apply")))
+		off := faults.Finding{What: "the file asks for protection that is off: " + strings.Join(missing, ", "), Code: faults.ProtectionOff}
+		found = append(found, off.With(faults.Operator.Run("if your file is up to date", "hactl cluster apply")))
 	}
 	for _, finding := range found {
 		if seen.IsChanging() {
@@ -47,7 +47,7 @@ type copies struct {
 
 // unequalCopies names the files that components read, and of which control planes have different copies. It leaves
 // out the copies that are damage, and the certificates that a rotation replaces host by host.
-func unequalCopies(seen *observe.Examination, damage []nodeinfo.Damage) (findings []phases.Finding) {
+func unequalCopies(seen *observe.Examination, damage []nodeinfo.Damage) (findings []faults.Finding) {
 	var all []*copies
 	for _, h := range seen.Spec.Present(spec.ControlPlane) {
 		facts := seen.Hosts[h.Name]
@@ -89,7 +89,7 @@ func (c *copies) add(host string, facts *nodeinfo.Facts) {
 	c.readers = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.readers, facts.Readers[c.path]))))
 }
 
-func (c *copies) finding() phases.Finding {
+func (c *copies) finding() faults.Finding {
 	var versions []string
 	for i, sum := range c.sums {
 		which := "another"
@@ -100,17 +100,17 @@ func (c *copies) finding() phases.Finding {
 		}
 		versions = append(versions, which+" on "+report.Names(c.holders[sum], report.Most))
 	}
-	f := phases.Finding{
+	f := faults.Finding{
 		What:  "the control planes have different copies of " + c.path,
 		Why:   "it is read by " + textfile.Foreign(report.Names(c.readers, report.Most)) + "; " + strings.Join(versions, "; "),
-		Code:  phases.CopiesDiffer,
+		Code:  faults.CopiesDiffer,
 		Thing: c.path,
 	}
 	if c.wanted == "" && path.Dir(c.path) == profile.Dir {
-		return f.With(nodeinfo.Operator.Run("see the change, and how to revert it", "hactl cluster diff "+Quote(c.path)))
+		return f.With(faults.Operator.Run("see the change, and how to revert it", "hactl cluster diff "+Quote(c.path)))
 	}
 	if c.wanted == "" {
-		return f.With(nodeinfo.Operator.Run("list the right copy in files, with role: control-plane, and then", "hactl cluster apply"))
+		return f.With(faults.Operator.Run("list the right copy in files, with role: control-plane, and then", "hactl cluster apply"))
 	}
-	return f.With(nodeinfo.Operator.Run("if your file has the right content", "hactl cluster apply"))
+	return f.With(faults.Operator.Run("if your file has the right content", "hactl cluster apply"))
 }

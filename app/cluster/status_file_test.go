@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 const (
@@ -89,7 +89,7 @@ func TestRolloutOfAFileIsNoAlarm(t *testing.T) {
 			}
 			r, err := cluster.Status(s.Context(), colleague)
 			noError(s, err)
-			isAlarm := slices.ContainsFunc(r.Cluster.Findings, func(f phases.Finding) bool { return f.Code == phases.CopiesDiffer })
+			isAlarm := slices.ContainsFunc(r.Cluster.Findings, func(f faults.Finding) bool { return f.Code == faults.CopiesDiffer })
 			equal(s, "an alarm", false, isAlarm)
 			wasAdvice = wasAdvice || strings.Contains(strings.Join(r.Cluster.Advice.Texts(), "\n"), copiesDiffer)
 		}

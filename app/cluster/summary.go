@@ -3,13 +3,13 @@ package cluster
 import (
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/shell"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/shell"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // Summary describes a cluster that runs.

@@ -13,12 +13,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/internal/report"
 )
 
 const (
@@ -93,7 +93,7 @@ func (c *collector) write(ctx context.Context, in Input, w io.Writer) error {
 	slices.Sort(c.Notes)
 	c.addNotes("NOTES.txt", c.Notes)
 	if len(c.Hosts) == 0 {
-		c.err = phases.CodeFailed.Fault("no host has answered", errors.New(strings.Join(c.Notes, "\n")),
+		c.err = faults.CodeFailed.Fault("no host has answered", errors.New(strings.Join(c.Notes, "\n")),
 			"see why: hactl cluster status")
 	}
 	return cmp.Or(context.Cause(ctx), c.err, c.archive.Close(), compressed.Close())

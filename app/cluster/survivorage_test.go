@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/plan"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // lagging is a cluster whose third member has been off since its data was "early".

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 // The kinds of endpoint.
@@ -309,17 +309,17 @@ func (m *mishap) play(command, host string) {
 	o := m.run(command, nil)
 	stopsHost := command == "reboot" || command == "remove"
 	switch {
-	case o.code == phases.CodeUnsafe && stopsHost && len(m.Changes) > 0:
+	case o.code == faults.CodeUnsafe && stopsHost && len(m.Changes) > 0:
 		m.fail("a refusal has changed something")
-	case o.code == phases.CodeUnsafe && stopsHost && isSafe && !hasDeadHost:
+	case o.code == faults.CodeUnsafe && stopsHost && isSafe && !hasDeadHost:
 		m.fail("a safe command is refused")
-	case o.code == phases.CodeUnsafe && command == "reboot" && !m.isSplit() && !hasDeadHost && !strings.Contains(o.text, "--allow-outage"):
+	case o.code == faults.CodeUnsafe && command == "reboot" && !m.isSplit() && !hasDeadHost && !strings.Contains(o.text, "--allow-outage"):
 		m.fail("the refusal names no flag")
 	case command == "status" && strings.Contains(o.text, "1 may fail") && m.harms(a):
 		m.fail("status says that a host may fail")
 	}
 	m.followCommands(o.text, map[string]bool{})
-	if o.code == phases.CodeUnsafe && stopsHost && m.mend(o.text) && m.apiWorks(a) && m.run(command, nil).code == phases.CodeUnsafe {
+	if o.code == faults.CodeUnsafe && stopsHost && m.mend(o.text) && m.apiWorks(a) && m.run(command, nil).code == faults.CodeUnsafe {
 		m.fail("the fix does not help")
 	}
 }

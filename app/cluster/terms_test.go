@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/advice"
 	"github.com/hactl/hactl/cmd"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 var (
@@ -139,7 +139,7 @@ func TestNoFixOfAHostKeepsTheTermsOfNodeCommands(t *testing.T) {
 					continue
 				}
 				reworded++
-				fixes := advice.Of("cp-1").Fixes(nodeinfo.Offer(nodeinfo.Say(text), nodeinfo.Here.Run(text, "df").Then(text)))
+				fixes := advice.Of("cp-1").Fixes(faults.Offer(faults.Say(text), faults.Here.Run(text, "df").Then(text)))
 				for _, fix := range fixes.Texts() {
 					if term := nodeTerm(fix, isOfNodes); term != "" {
 						t.Errorf("%s: the operator would read %q in %q; list a new flag in advice/fields.go", path, term, fix)

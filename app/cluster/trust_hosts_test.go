@@ -14,12 +14,13 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // incident is a cluster in trouble, and the command for it.
@@ -165,25 +166,25 @@ func TestUntrustedHostGetsCommandsOnlyForItself(t *testing.T) {
 		s.createBalanced()
 		in := s.input()
 		for seed := range 60 {
-			host, fixes := []string{"worker-1", "lb-1"}[seed%2], make([]nodeinfo.Action, 8)
+			host, fixes := []string{"worker-1", "lb-1"}[seed%2], make([]faults.Action, 8)
 			d := newDrawer(uint64(seed), "cp-1", host, "evil", "hactl diff --host cp-1 evil", "hactl cluster ssh cp-1 -- evil")
 			for i := range fixes {
 				d.fill(reflect.ValueOf(&fixes[i]).Elem())
-				fixes[i].Place = []nodeinfo.Place{
-					nodeinfo.Here, nodeinfo.OnHost, nodeinfo.AnyControlPlane, nodeinfo.AnyEtcdHost, nodeinfo.Operator,
-					nodeinfo.EachControlPlane, nodeinfo.OtherControlPlane, nodeinfo.ChosenHost,
+				fixes[i].Place = []faults.Place{
+					faults.Here, faults.OnHost, faults.AnyControlPlane, faults.AnyEtcdHost, faults.Operator,
+					faults.EachControlPlane, faults.OtherControlPlane, faults.ChosenHost,
 				}[i]
 				fixes[i].After = strings.TrimPrefix(fixes[i].After, "evil") // prose after a command is no part of it
 				fixes[i].After = strings.TrimPrefix(fixes[i].After, "hactl diff --host cp-1 evil")
 			}
 			damage := nodeinfo.Damage{Kind: nodeinfo.KindFile, Thing: "/etc/x", Condition: nodeinfo.Corrupt}
-			damage.Fix = nodeinfo.Offer(fixes...)
+			damage.Fix = faults.Offer(fixes...)
 			s.Machines[host].Damage = []nodeinfo.Damage{damage}
 			status, err := cluster.Status(s.Context(), in)
 			noError(s, err)
 			lines := status.Damage[0].Fix.Texts()
 			s.Machines[host].Damage = nil
-			s.failOn(host, "node facts", phases.CodeFailed.Fault("it fails", nil).With(fixes...))
+			s.failOn(host, "node facts", faults.CodeFailed.Fault("it fails", nil).With(fixes...))
 			planned, err := cluster.Plan(s.Context(), in)
 			noError(s, err)
 			s.Before = nil
@@ -245,7 +246,7 @@ func hindered(t *testing.T, c incident, host string, first int, hindrance error)
 			return hindrance
 		}
 		in, warned := s.input(), false
-		in.Access.Notify = func(e cluster.Event) { warned = warned || e.Host == host && e.Kind == phases.Warning }
+		in.Access.Notify = func(e cluster.Event) { warned = warned || e.Host == host && e.Kind == workflow.Warning }
 		began := time.Now()
 		o := s.saw(c.run(s, in))
 		limit := 3 * time.Hour

@@ -24,13 +24,13 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/wire"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 var (
@@ -77,7 +77,7 @@ func TestRefusedSnapshotChangesNoHost(t *testing.T) {
 			before := s.contents()
 			o := s.recover(from)
 			if ca != own || key != "right" || pin == other || end == "" {
-				o.exits(phases.CodeUnsafe).lacks("run the same hactl cluster command again")
+				o.exits(faults.CodeUnsafe).lacks("run the same hactl cluster command again")
 				equal(s, "the disks", before, s.contents())
 				equal(s, "the role of "+spared, "control-plane", string(s.Machines[spared].Role))
 				return
@@ -101,7 +101,7 @@ func TestNoPlanDeletesTheLastCopyOfAKey(t *testing.T) {
 			delete(s.Machines["cp-1"].Disk, "/etc/kubernetes/pki/"+name)
 			delete(s.Machines["cp-2"].Disk, "/etc/kubernetes/pki/"+name)
 			s.markAbsent("cp-3")
-			s.apply().exits(phases.CodeUnsafe, "cp-3: it has the last copy of /etc/kubernetes/pki/"+name).unchanged()
+			s.apply().exits(faults.CodeUnsafe, "cp-3: it has the last copy of /etc/kubernetes/pki/"+name).unchanged()
 			s.giveKeys("cp-1")
 			s.apply().exits(0).ran("cp-3: reset")
 		})
@@ -146,7 +146,7 @@ func TestReleaseOfAnEarlierFileIsRemembered(t *testing.T) {
 		s.addChart("other", "")
 		s.apply().exits(0).lacks("first/app")
 		s.addChart("app", "")
-		s.apply().exits(phases.CodeUnsafe, "cannot move to another namespace", "set namespace: first").unchanged()
+		s.apply().exits(faults.CodeUnsafe, "cannot move to another namespace", "set namespace: first").unchanged()
 	})
 }
 
@@ -308,7 +308,7 @@ func TestIdentityStaysOnThisMachine(t *testing.T) {
 		//lint:ignore SA1019 Most users have this kind of key.
 		stranger, err := age.GenerateX25519Identity()
 		noError(s, err)
-		s.recover(with(s.writeLocal("foreign", sealedFor(s, stranger)))).exits(phases.CodeUsage, "encrypted for other recipients").unchanged()
-		s.recover(with(s.writeLocal("plain", "{}\nplain"))).exits(phases.CodeUnsafe, "not encrypted").unchanged()
+		s.recover(with(s.writeLocal("foreign", sealedFor(s, stranger)))).exits(faults.CodeUsage, "encrypted for other recipients").unchanged()
+		s.recover(with(s.writeLocal("plain", "{}\nplain"))).exits(faults.CodeUnsafe, "not encrypted").unchanged()
 	})
 }

@@ -4,16 +4,16 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/advice"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
 )
 
 // unfinished returns how to end the operations that the hosts report, except for one host. The commands come from
 // this hactl's own table, because a host does not say what the operator runs. Damage has the marks that cannot be read.
-func unfinished(seen *observe.Examination, except string) (list []nodeinfo.Action) {
+func unfinished(seen *observe.Examination, except string) (list []faults.Action) {
 	for _, name := range slices.Sorted(maps.Keys(seen.Hosts)) {
 		facts := seen.Hosts[name]
 		if facts == nil || name == except || facts.Busy != "" {
@@ -43,18 +43,18 @@ func (r *StatusResult) addRecovery(seen *observe.Examination) {
 	}
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Healthy = false
-		r.Cluster.Findings = []phases.Finding{*r.Recovery}
+		r.Cluster.Findings = []faults.Finding{*r.Recovery}
 		r.Cluster.Advice = nil
 	}
 }
 
-func endOf(rule state.Rule, host string) nodeinfo.Action {
+func endOf(rule state.Rule, host string) faults.Action {
 	what := host + ": " + rule.Title + " is not finished"
 	switch rule.Op {
 	case state.Maintenance:
-		return nodeinfo.Operator.Run(what, advice.On(host, rule.Finish))
+		return faults.Operator.Run(what, advice.On(host, rule.Finish))
 	case state.Move, state.Creation:
-		return nodeinfo.Operator.Run(what, "hactl cluster apply")
+		return faults.Operator.Run(what, "hactl cluster apply")
 	}
-	return nodeinfo.Operator.Run(what+"; see what ends it, under pending", advice.On(host, "hactl node facts"))
+	return faults.Operator.Run(what+"; see what ends it, under pending", advice.On(host, "hactl node facts"))
 }

@@ -12,9 +12,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/internal/history"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/etcd/history"
 )
 
 // withOldSnapshot creates the cluster with the data "new", and returns a snapshot with "old".
@@ -120,7 +119,7 @@ func TestRecoveryStaysUnfinishedIfAReturningHostMissesItsRecord(t *testing.T) {
 		s.Write("cp-1", " and work since the restore")
 		s.powerOn("cp-3")
 		s.Machines["cp-3"].Hinder = func(exchange string) error {
-			if strings.Contains(exchange, nodeinfo.RecoveryFile) {
+			if strings.Contains(exchange, history.RecoveryFile) {
 				return errInjected
 			}
 			return nil
@@ -134,7 +133,7 @@ func TestRecoveryStaysUnfinishedIfAReturningHostMissesItsRecord(t *testing.T) {
 
 func TestRestoreOfAnEarlierReleaseIsNotRepeated(t *testing.T) {
 	for example, prefix := range memberPrefixes {
-		for _, step := range []string{nodeinfo.RecoveryFile, nodeinfo.HistoryFile, "node stop", "renumber-pods"} {
+		for _, step := range []string{history.RecoveryFile, history.HistoryFile, "node stop", "renumber-pods"} {
 			t.Run(example+"/"+filepath.Base(step), func(t *testing.T) {
 				simulate(t, example, func(s *site) {
 					from := s.withOldSnapshot()
@@ -174,7 +173,7 @@ func TestReadOnlyControlPlaneDoesNotBlockTheQuorumOfEtcdHosts(t *testing.T) {
 		s.apply().exits(0)
 		s.powerOff("etcd-1", "etcd-2")
 		s.Machines["cp-3"].Hinder = func(exchange string) error {
-			if strings.Contains(exchange, nodeinfo.RecoveryFile) {
+			if strings.Contains(exchange, history.RecoveryFile) {
 				return errors.New("read-only file system")
 			}
 			return nil
@@ -206,10 +205,10 @@ func TestAdviceSurvivesAClockThatWasAhead(t *testing.T) {
 		from := s.withOldSnapshot()
 		s.goBackTo(from).exits(0)
 		for _, name := range []string{"cp-1", "cp-2", "cp-3"} { // as a lead with local time in its hardware clock writes it
-			records := history.Records(history.Decode([]byte(s.Machines[name].Disk[nodeinfo.HistoryFile])).Records)
+			records := history.Records(history.Decode([]byte(s.Machines[name].Disk[history.HistoryFile])).Records)
 			records[0].Time = records[0].Time.Add(2 * time.Hour)
 			data, _ := records.Encode()
-			s.Machines[name].Disk[nodeinfo.HistoryFile] = string(data)
+			s.Machines[name].Disk[history.HistoryFile] = string(data)
 		}
 		time.Sleep(time.Hour)
 		s.powerOff("cp-1", "cp-2")
@@ -296,7 +295,7 @@ func TestStoppedHostAfterAnSQLRestoreIsNoRecovery(t *testing.T) {
 func TestWorkersWordAboutARecoveryIsIgnored(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.withOldSnapshot()
-		s.Machines["worker-1"].Disk[nodeinfo.RecoveryFile] = `{"kind": "` + string(nodeinfo.GoingBack) + `", "began": "2000-01-01T00:00:00Z"}`
+		s.Machines["worker-1"].Disk[history.RecoveryFile] = `{"kind": "` + string(history.GoingBack) + `", "began": "2000-01-01T00:00:00Z"}`
 		s.diagnose().lacks("hactl cluster recover")
 		s.apply().exits(0)
 		s.repair().exits(0)
@@ -356,7 +355,7 @@ func TestRecoveriesOfAnEarlierReleaseCanBeFinished(t *testing.T) {
 					}
 					s.Before, s.Forgetful = nil, false
 					for _, m := range s.Machines {
-						delete(m.Disk, nodeinfo.RecoveryFile)
+						delete(m.Disk, history.RecoveryFile)
 					}
 					s.recoverWithout(lost...).exits(0)
 					s.allHave([]string{prefix + "4", prefix + "5"}, "original")
@@ -384,7 +383,7 @@ func TestReturningLeadDoesNotReviveItsSupersededRecovery(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.withOldSnapshot()
 		s.powerOff("cp-2", "cp-3")
-		s.killedBefore("rm -f "+nodeinfo.RecoveryFile, func() outcome { return s.recoverWithout("cp-2", "cp-3") })
+		s.killedBefore("rm -f "+history.RecoveryFile, func() outcome { return s.recoverWithout("cp-2", "cp-3") })
 		s.powerOff("cp-1")
 		s.powerOn("cp-2")
 		s.recoverWithout("cp-1", "cp-3").exits(0)

@@ -7,19 +7,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/shell"
+	"github.com/hactl/hactl/app/cluster/fleet"
+	"github.com/hactl/hactl/app/cluster/observe"
+	"github.com/hactl/hactl/app/cluster/remote"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/shell"
 )
 
 // unreachable returns the fault of a command to which no host has answered, otherwise nil. The operator's own
 // connection is then likelier to be broken than all hosts are, so it advises nothing that gives one up.
-func (in Input) unreachable(f *fleet.Fleet, code phases.Code) *phases.Fault {
+func (in Input) unreachable(f *fleet.Fleet, code faults.Code) *faults.Fault {
 	tried := slices.DeleteFunc(slices.Clone(in.Spec.Hosts), func(h spec.Host) bool { return f.Silent[h.Name] == nil || h.Absent })
 	if len(f.Hosts) > 0 || len(tried) == 0 {
 		return nil
@@ -54,8 +54,8 @@ func (in Input) unreachable(f *fleet.Fleet, code phases.Code) *phases.Fault {
 	return code.Fault(what, errors.Join(why...), fixes...)
 }
 
-func findingOf(f *phases.Fault) phases.Finding {
-	return phases.Finding{What: f.What, Why: f.Why.Error(), Fix: f.Fixes.InWords()}
+func findingOf(f *faults.Fault) faults.Finding {
+	return faults.Finding{What: f.What, Why: f.Why.Error(), Fix: f.Fixes.InWords()}
 }
 
 // adviseOnSilentPlanes returns the advice for a lock that too few control planes hold.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestNoHostAnswers(t *testing.T) {
@@ -19,10 +19,10 @@ func TestNoHostAnswers(t *testing.T) {
 		s.saw(nil, err).exits(1, "cannot reach any of the 3 hosts") // it needs no worker
 		for _, c := range []struct {
 			outcome
-			code phases.Code
+			code faults.Code
 		}{
-			{s.plan(), phases.CodeUnsafe}, {s.apply(), phases.CodeUnsafe}, {s.recover(cluster.Snapshot{}), phases.CodeUnsafe},
-			{s.rotateCA(certs.RotateInput{Finish: true}), phases.CodeUnsafe}, {s.repair(), 1},
+			{s.plan(), faults.CodeUnsafe}, {s.apply(), faults.CodeUnsafe}, {s.recover(cluster.Snapshot{}), faults.CodeUnsafe},
+			{s.rotateCA(certs.RotateInput{Finish: true}), faults.CodeUnsafe}, {s.repair(), 1},
 			{s.saw(cluster.Status(s.Context(), s.input())), 1}, {s.saw(cluster.Reset(s.Context(), s.input())), 1},
 		} {
 			o := c.exits(c.code, "cannot reach any of the 4 hosts", "no route to host (cp-1, cp-2, cp-3, worker-1)", "try: ssh 10.0.0.11 true")

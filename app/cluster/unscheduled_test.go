@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 )
 
 func TestWaitForAnAddonNamesAPodThatNoNodeTakes(t *testing.T) {

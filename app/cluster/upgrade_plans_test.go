@@ -3,7 +3,7 @@ package cluster_test
 import (
 	"testing"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestChangeOfVersionNeedsAKeyIfSnapshotsAreOff(t *testing.T) {
@@ -12,7 +12,7 @@ func TestChangeOfVersionNeedsAKeyIfSnapshotsAreOff(t *testing.T) {
 			s.set("Hosts", "snapshots: {disabled: true}")
 			s.apply().exits(0)
 			s.edit("v1.37.1", version)
-			s.apply().exits(phases.CodeUsage, change+" begins with a snapshot", "--recipient", "--no-snapshot").unchanged()
+			s.apply().exits(faults.CodeUsage, change+" begins with a snapshot", "--recipient", "--no-snapshot").unchanged()
 			s.edit("disabled: true", "disabled: true, recipients: ["+recipient+"]")
 			s.in.AllowDowngrade = true
 			s.apply().exits(0).ran("cp-1: etcd snapshot save --recipient="+recipient, "cp-1: upgrade apply "+version)
@@ -39,13 +39,13 @@ func (s *site) createWithOlderEtcdHosts() {
 func TestEtcdHostsAreUpgradedOnlyWhileAllAnswer(t *testing.T) {
 	for name, c := range map[string]struct {
 		happens func(*site)
-		code    phases.Code
+		code    faults.Code
 		want    string
 	}{
-		"SilentHost": {func(s *site) { s.powerOff("etcd-3") }, phases.CodeFailed, "the upgrade of etcd has to wait"},
+		"SilentHost": {func(s *site) { s.powerOff("etcd-3") }, faults.CodeFailed, "the upgrade of etcd has to wait"},
 		"UnknownVersion": {
 			func(s *site) { s.Machines["etcd-3"].MemberDown, s.Machines["etcd-3"].EtcdVersion = true, "" },
-			phases.CodePreflight, "not all of its members answer",
+			faults.CodePreflight, "not all of its members answer",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

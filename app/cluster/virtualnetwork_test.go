@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // maskAddresses gives the address of each machine a prefix length.
@@ -19,10 +19,10 @@ func TestAVirtualAddressOutsideTheNetworkIsRefusedFirst(t *testing.T) {
 	for _, example := range []string{"stacked", "external-etcd"} {
 		simulate(t, example, func(s *site) {
 			s.maskAddresses("/32")
-			s.apply().exits(phases.CodePreflight, "10.0.0.100 is in none of the host's networks", "as in a cloud", "as controlPlaneEndpoint;").unchanged()
+			s.apply().exits(faults.CodePreflight, "10.0.0.100 is in none of the host's networks", "as in a cloud", "as controlPlaneEndpoint;").unchanged()
 			s.maskAddresses("/30")
 			s.in.SkipCheck = true
-			s.apply().exits(phases.CodePreflight, "it has only 10.0.0.").unchanged()
+			s.apply().exits(faults.CodePreflight, "it has only 10.0.0.").unchanged()
 			s.maskAddresses("/24")
 			s.apply().exits(0)
 		})

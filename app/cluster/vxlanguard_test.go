@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/internal/vxlanguard"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
 )
 
 func TestApplyClosesThePortOfAnEarlierFlannel(t *testing.T) {

@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // withThreeWorkers runs a test on a cluster with one control plane, which has been up for an hour.
@@ -45,7 +46,7 @@ func TestWorkerThatFailsDuringADrainCheckHoldsTheDrainBack(t *testing.T) {
 			s.Machines["worker-3"].Broken = true
 			return "", 0
 		}
-		s.rebootAll().exits(phases.CodeTimeout, "maxUnavailable is 1", "down or cordoned: worker-3").neverRan("node drain worker-1")
+		s.rebootAll().exits(faults.CodeTimeout, "maxUnavailable is 1", "down or cordoned: worker-3").neverRan("node drain worker-1")
 	})
 }
 
@@ -65,11 +66,11 @@ func TestNoDrainBeginsWithoutItsForecast(t *testing.T) {
 func TestOnlyARefusedRebootEndsItsDrain(t *testing.T) {
 	for _, c := range []struct {
 		reason  string
-		code    phases.Code
+		code    faults.Code
 		drained bool
 	}{
-		{"the update may be half done", phases.CodeFailed, true},
-		{"nothing has begun", phases.CodeUnsafe, false},
+		{"the update may be half done", faults.CodeFailed, true},
+		{"nothing has begun", faults.CodeUnsafe, false},
 	} {
 		withThreeWorkers(t, func(s *site) {
 			s.failOn("worker-1", "node reboot", c.code.Fault("it does not reboot", nil))
@@ -84,7 +85,7 @@ func TestWorkerThatAChangeHasBrokenGetsTheCorrectionFirst(t *testing.T) {
 		s.in.SkipCheck = true // so that only its return can end the suspicion
 		s.afterSettingsOf("worker-2", func(m *clustertest.Machine) { m.Broken = m.Settings.Sysctls["vm.swappiness"] == "1" })
 		s.set("Hosts", "maxUnavailable: 3\nsysctls: {vm.swappiness: 1}")
-		s.apply().exits(phases.CodeTimeout, "not Ready: worker-2")
+		s.apply().exits(faults.CodeTimeout, "not Ready: worker-2")
 
 		s.edit("vm.swappiness: 1", "vm.swappiness: 2")
 		s.apply().exits(0).ran("worker-2: node configure", "worker-1: node configure")
@@ -125,7 +126,7 @@ func TestFailedSettingSaysThatPodsStillWork(t *testing.T) {
 		var warnings []string
 		in := s.input()
 		in.Access.Notify = func(e cluster.Event) {
-			if e.Kind == phases.Warning {
+			if e.Kind == workflow.Warning {
 				warnings = append(warnings, e.Host+": "+e.Reason)
 			}
 		}

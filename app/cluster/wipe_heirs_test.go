@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 func TestWipeMovesTheKeyInUseUnlessAnHeirHasIt(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/clustertest"
 )
 
 func TestHostWithAFullDiskIsRemoved(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/drain/draintest"
+	"github.com/hactl/hactl/app/cluster/plan/verify"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain/draintest"
 )
 
 // tenancy is a cluster with random applications, and a random piece of upkeep that is due.
@@ -143,7 +143,7 @@ func (c *tenancy) harm() (string, outcome) {
 		before[a.Name], excused[a.Name] = pods.Ready(a), a.Replicas == 1 || c.tied(a) || a.Together || a.Standby
 	}
 	o := c.run()
-	if o.code == phases.CodeUnsafe && strings.Contains(o.text, "--allow-data-loss") && len(c.Changes) == 0 {
+	if o.code == faults.CodeUnsafe && strings.Contains(o.text, "--allow-data-loss") && len(c.Changes) == 0 {
 		c.in.AllowDataLoss = true
 		o = c.run()
 	}
@@ -152,7 +152,7 @@ func (c *tenancy) harm() (string, outcome) {
 	for _, a := range pods.Apps {
 		lostItsData := slices.Contains(a.LocalVolumes, c.leaving) && c.in.AllowDataLoss
 		switch down := slices.Contains(pods.Outages, a.Name); {
-		case o.code == phases.CodeTimeout && !pods.DeadWebhook && (a.Pipeline || a.Together) && strings.Contains(o.text, a.Name+" has no"):
+		case o.code == faults.CodeTimeout && !pods.DeadWebhook && (a.Pipeline || a.Together) && strings.Contains(o.text, a.Name+" has no"):
 			return a.Name + " has stopped a drain that kubectl would finish", o
 		case a.Pipeline:
 		case down && !excused[a.Name] && !lostItsData:
@@ -179,7 +179,7 @@ func withTenancy(t *testing.T, seed uint64, test func(*tenancy)) {
 }
 
 func TestUpkeepTakesNoApplicationDown(t *testing.T) {
-	codes := map[phases.Code]int{}
+	codes := map[faults.Code]int{}
 	for seed := range *seeds {
 		withTenancy(t, seed, func(c *tenancy) {
 			harm, o := c.harm()
@@ -194,7 +194,7 @@ func TestUpkeepTakesNoApplicationDown(t *testing.T) {
 		})
 	}
 	t.Log("runs by exit code:", codes)
-	if codes[0] < int(*seeds)/2 || codes[phases.CodeUnsafe] == 0 {
+	if codes[0] < int(*seeds)/2 || codes[faults.CodeUnsafe] == 0 {
 		t.Errorf("most runs should be done, and some refused; by exit code: %v", codes)
 	}
 }

@@ -17,23 +17,24 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/migration"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/datadir"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/datastore/migration"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
 )
 
 // LoadInput is what Load needs from its caller.
@@ -49,7 +50,7 @@ type LoadInput struct {
 }
 
 // Load writes the keys of a snapshot into an empty datastore.
-func Load(ctx context.Context, a *app.App, in LoadInput, notify func(phases.Event)) (*LoadResult, error) {
+func Load(ctx context.Context, a *app.App, in LoadInput, notify func(workflow.Event)) (*LoadResult, error) {
 	m, err := a.Begin(ctx, false, "hactl datastore load")
 	if err != nil {
 		return nil, err
@@ -69,7 +70,7 @@ func Load(ctx context.Context, a *app.App, in LoadInput, notify func(phases.Even
 	}
 	to.CAFile, to.CertFile, to.KeyFile = cmp.Or(to.CAFile, own.CAFile), cmp.Or(to.CertFile, own.CertFile), cmp.Or(to.KeyFile, own.KeyFile)
 	if len(to.Endpoints) == 0 {
-		return nil, phases.CodeUsage.Fault("this machine has no API server that names a datastore", nil, "name the datastore: --etcd-endpoints URL")
+		return nil, faults.CodeUsage.Fault("this machine has no API server that names a datastore", nil, "name the datastore: --etcd-endpoints URL")
 	}
 	store, hangUp, err := m.DialDatastore(ctx, m.Host, app.Credentials(&to), to.Endpoints)
 	if err != nil {
@@ -80,7 +81,7 @@ func Load(ctx context.Context, a *app.App, in LoadInput, notify func(phases.Even
 	if slices.Equal(to.Endpoints, own.Endpoints) {
 		t.Host = m.Host
 	}
-	if err := phases.Run(ctx, migration.LoadPhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, migration.LoadPhases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &LoadResult{Endpoints: to.Endpoints, Snapshot: content.Stored, Loaded: t.Loaded, Present: t.Present}, nil
@@ -118,31 +119,31 @@ type Migrating struct {
 }
 
 // migratePhases is the migration to etcd, from top to bottom.
-func migratePhases() []phases.Phase[Migrating] {
+func migratePhases() []workflow.Phase[Migrating] {
 	data, init := func(s *Migrating) *migration.Task { return s.migration }, func(s *Migrating) *bootstrap.Initial { return s.Initial }
-	return []phases.Phase[Migrating]{
-		phases.Lift(migration.CheckPhase(), data),
-		phases.Lift(phases.Lift(pki.Phase(), func(s *bootstrap.Initial) *pki.Task { return &s.PKI }), init),
-		phases.Lift(phases.Lift(member.Phase(), func(s *bootstrap.Initial) *member.Task { return &s.Member }), init),
-		phases.Lift(migration.CopyPhase(), data),
+	return []workflow.Phase[Migrating]{
+		workflow.Lift(migration.CheckPhase(), data),
+		workflow.Lift(workflow.Lift(pki.Phase(), func(s *bootstrap.Initial) *pki.Task { return &s.PKI }), init),
+		workflow.Lift(workflow.Lift(member.Phase(), func(s *bootstrap.Initial) *member.Task { return &s.Member }), init),
+		workflow.Lift(migration.CopyPhase(), data),
 	}
 }
 
 // recordPhases let the cluster know its datastore. After them, the old one is not needed.
-func recordPhases() []phases.Phase[Migrating] {
+func recordPhases() []workflow.Phase[Migrating] {
 	init := func(s *Migrating) *bootstrap.Initial { return s.Initial }
 	config := publish.ConfigPhase()
 	config.Phases[len(config.Phases)-1].Skip = nil // hactl's own document names the old datastore
-	return []phases.Phase[Migrating]{
-		phases.Lift(phases.Lift(config, func(s *bootstrap.Initial) *publish.Task { return &s.Publish }), init),
-		phases.Lift(phases.Lift(claim.JournalPhase(), func(s *bootstrap.Initial) *claim.Journal { return &s.Journal }), init),
-		phases.Lift(migration.FinishPhase(), func(s *Migrating) *migration.Task { return s.migration }),
+	return []workflow.Phase[Migrating]{
+		workflow.Lift(workflow.Lift(config, func(s *bootstrap.Initial) *publish.Task { return &s.Publish }), init),
+		workflow.Lift(workflow.Lift(claim.JournalPhase(), func(s *bootstrap.Initial) *claim.Journal { return &s.Journal }), init),
+		workflow.Lift(migration.FinishPhase(), func(s *Migrating) *migration.Task { return s.migration }),
 	}
 }
 
 // Migrate moves the only control plane of a cluster from kine to an etcd member. Title
 // gets the title of the run, notify its events.
-func Migrate(ctx context.Context, a *app.App, in MigrateInput, title func(string), notify func(phases.Event)) (*MigrateResult, error) {
+func Migrate(ctx context.Context, a *app.App, in MigrateInput, title func(string), notify func(workflow.Event)) (*MigrateResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl datastore migrate")
 	if err != nil {
 		return nil, err
@@ -164,13 +165,13 @@ func Migrate(ctx context.Context, a *app.App, in MigrateInput, title func(string
 		return r, nil
 	}
 	title("migration of " + t.Name + " to etcd")
-	run := func(list []phases.Phase[Migrating], s *Migrating) error {
-		return phases.Run(ctx, list, s, phases.Options{Notify: app.Visible(list, notify), Now: m.Now})
+	run := func(list []workflow.Phase[Migrating], s *Migrating) error {
+		return workflow.Run(ctx, list, s, workflow.Options{Notify: app.Visible(list, notify), Now: m.Now})
 	}
 	data := func(s *Migrating) *migration.Task { return s.migration }
 	s := &Migrating{migration: t}
 	if !in.DryRun {
-		if err := run([]phases.Phase[Migrating]{phases.Lift(migration.ResumePhase(), data)}, s); err != nil {
+		if err := run([]workflow.Phase[Migrating]{workflow.Lift(migration.ResumePhase(), data)}, s); err != nil {
 			return nil, err
 		}
 	}
@@ -285,11 +286,11 @@ func hiddenServers(ctx context.Context, api kube.API, url string, nodes []corev1
 
 // stacked makes the tasks of an init that would give this node the configuration of its cluster,
 // but with an etcd member.
-func stacked(ctx context.Context, m *app.Machine, in MigrateInput, name string, notify func(phases.Event)) (*bootstrap.Initial, error) {
+func stacked(ctx context.Context, m *app.Machine, in MigrateInput, name string, notify func(workflow.Event)) (*bootstrap.Initial, error) {
 	url := staticpods.ServerURL(ctx, m.Host)
 	at, err := netip.ParseAddrPort(strings.TrimPrefix(url, "https://"))
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("this node has no API server", nil, "run this on the control plane that runs kine")
+		return nil, faults.CodeUsage.Fault("this node has no API server", nil, "run this on the control plane that runs kine")
 	}
 	api, c := m.DialAPI(m.Host, url, app.AdminKubeconfigs), &config.Init{DryRun: in.DryRun}
 	c.Timeouts.Default() // the API server may have just started

@@ -12,14 +12,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/controlplane/restart"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/encryption"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/restart"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/rotation"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/controlplane/encryption"
 	"github.com/hactl/hactl/phases/upgrade"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -43,7 +44,7 @@ type Input struct {
 
 // Change begins or continues a change of encryption at rest, as far as this control plane can
 // take it. Title gets the title of the run, notify its events.
-func Change(ctx context.Context, a *app.App, in Input, title func(string), notify func(phases.Event)) (*Result, error) {
+func Change(ctx context.Context, a *app.App, in Input, title func(string), notify func(workflow.Event)) (*Result, error) {
 	m, err := a.Begin(ctx, false, "hactl encryption "+string(in.Action))
 	if err != nil {
 		return nil, err
@@ -62,9 +63,9 @@ func Change(ctx context.Context, a *app.App, in Input, title func(string), notif
 		return nil, err
 	}
 	title("encryption at rest on " + r.Name)
-	o := phases.Options{Now: m.Now, Notify: withoutSkipped(app.Visible(encryption.Phases(), notify))}
+	o := workflow.Options{Now: m.Now, Notify: withoutSkipped(app.Visible(encryption.Phases(), notify))}
 	if r.Stuck(ctx) {
-		if err := phases.Run(ctx, []phases.Phase[restart.Restarter]{upgrade.RecoverPhase()}, r, o); err != nil {
+		if err := workflow.Run(ctx, []workflow.Phase[restart.Restarter]{upgrade.RecoverPhase()}, r, o); err != nil {
 			return nil, err
 		}
 	}
@@ -74,7 +75,7 @@ func Change(ctx context.Context, a *app.App, in Input, title func(string), notif
 		return nil, access().Explain(err)
 	}
 	t.Request, t.Data, t.Space = in.Request, data, data
-	if err := phases.Run(ctx, encryption.Phases(), t, o); err != nil {
+	if err := workflow.Run(ctx, encryption.Phases(), t, o); err != nil {
 		return nil, cmp.Or(data.checkAlarm(ctx), err) // a full etcd looks like a slow one
 	}
 	ring, err := atrest.Read(ctx, m.Host, t.File)
@@ -94,7 +95,7 @@ func ownServer(ctx context.Context, m *app.Machine) (string, *corev1.Pod, error)
 		return "", nil, err
 	}
 	if url == "" {
-		return "", nil, phases.CodeUsage.Fault("this machine is not a control plane, so it has no encryption keys", nil,
+		return "", nil, faults.CodeUsage.Fault("this machine is not a control plane, so it has no encryption keys", nil,
 			"run the command on a control plane, as root")
 	}
 	pod, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, roster.APIServer)
@@ -125,9 +126,9 @@ func newTask(ctx context.Context, m *app.Machine, r *restart.Restarter) (*encryp
 }
 
 // withoutSkipped hides the stages that the run is not in.
-func withoutSkipped(notify func(phases.Event)) func(phases.Event) {
-	return func(e phases.Event) {
-		if e.Kind != phases.Skipped {
+func withoutSkipped(notify func(workflow.Event)) func(workflow.Event) {
+	return func(e workflow.Event) {
+		if e.Kind != workflow.Skipped {
 			notify(e)
 		}
 	}

@@ -5,13 +5,14 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // configuration is what the cluster stores in kubeadm-config and hactl-config.
@@ -23,7 +24,7 @@ func (s configuration) fetch(ctx context.Context) (*config.Cluster, error) {
 		return nil, err
 	}
 	if release.TooNew(c.Version) { // storing it would lose the fields that hactl does not know
-		return nil, phases.CodeUnsafe.Fault("Kubernetes "+textfile.Foreign(c.Version)+" is newer than this hactl knows", nil, "use a newer hactl")
+		return nil, faults.CodeUnsafe.Fault("Kubernetes "+textfile.Foreign(c.Version)+" is newer than this hactl knows", nil, "use a newer hactl")
 	}
 	return c, publish.FetchOwn(ctx, s.m.API, wait.Outage, c)
 }
@@ -35,7 +36,7 @@ func (s configuration) setMode(ctx context.Context, mode atrest.Mode) error {
 	if err != nil {
 		return err
 	}
-	note := phases.Lift(rollout.NoteEditsPhase(), func(*publish.Task) *rollout.Task {
+	note := workflow.Lift(rollout.NoteEditsPhase(), func(*publish.Task) *rollout.Task {
 		return &rollout.Task{API: s.m.API, Limit: wait.Outage}
 	})
 	upload := publish.ConfigPhase()
@@ -52,5 +53,5 @@ func (s configuration) setMode(ctx context.Context, mode atrest.Mode) error {
 		return nil
 	}
 	t := &publish.Task{API: s.m.API, Cluster: c, Limit: wait.Outage}
-	return app.WithoutPhase(phases.Run(ctx, []phases.Phase[publish.Task]{note, upload}, t, phases.Options{Only: only, Now: s.m.Now}))
+	return app.WithoutPhase(workflow.Run(ctx, []workflow.Phase[publish.Task]{note, upload}, t, workflow.Options{Only: only, Now: s.m.Now}))
 }

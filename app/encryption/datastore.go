@@ -10,10 +10,10 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/encryption"
-	"github.com/hactl/hactl/phases/migration"
-	"github.com/hactl/hactl/phases/shared/capacity"
+	"github.com/hactl/hactl/internal/etcd/capacity"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/controlplane/encryption"
+	"github.com/hactl/hactl/phases/datastore/migration"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -65,7 +65,7 @@ func (d datastore) Each(ctx context.Context, dir string, visit func(name string,
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	silence := time.AfterFunc(silenceLimit, func() {
-		stop(phases.CodeTimeout.Fault("the datastore has not answered for "+silenceLimit.String(), nil, "see why: hactl status"))
+		stop(faults.CodeTimeout.Fault("the datastore has not answered for "+silenceLimit.String(), nil, "see why: hactl status"))
 	})
 	defer silence.Stop()
 	err := d.with(ctx, dir, func(s migration.Store, prefix string) error {

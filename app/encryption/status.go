@@ -10,14 +10,14 @@ import (
 	"strconv"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/encryption"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/contact"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/rotation"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/controlplane/encryption"
 )
 
 // StatusResult is the result of Status.
@@ -29,7 +29,7 @@ type StatusResult struct {
 	// Keys are those in hactl's key file and those that stored Secrets need.
 	Keys     []KeyUse           `json:"keys"`
 	Rotation *nodeinfo.Rotation `json:"rotation,omitempty"`
-	Findings []phases.Finding   `json:"needsAttention,omitempty"`
+	Findings []faults.Finding   `json:"needsAttention,omitempty"`
 }
 
 // KeyUse describes a key. The name "none" stands for data that is not encrypted.
@@ -68,7 +68,7 @@ func Status(ctx context.Context, a *app.App) (*StatusResult, error) {
 		return nil, err
 	}
 	m.ConnectRunning(ctx, own, "")
-	if p, err := (rotation.Store{API: m.API, Limit: contact.AnswerLimit}).Current(ctx); err != nil {
+	if p, err := (rotation.Store{API: m.API, Limit: apiprobe.AnswerLimit}).Current(ctx); err != nil {
 		r.find("it is not known whether a change is under way: "+textfile.Foreign(err.Error()), "see why: hactl status")
 	} else if p != nil && p.Kind == string(rotation.Encryption) {
 		r.Rotation = p
@@ -78,7 +78,7 @@ func Status(ctx context.Context, a *app.App) (*StatusResult, error) {
 }
 
 func (r *StatusResult) find(what string, fixes ...string) {
-	r.Findings = append(r.Findings, phases.Finding{What: what, Fix: nodeinfo.Words(fixes...)})
+	r.Findings = append(r.Findings, faults.Finding{What: what, Fix: faults.Words(fixes...)})
 }
 
 func (r *StatusResult) judge(ring atrest.Keyring, census encryption.Census) {
@@ -105,7 +105,7 @@ func (r *StatusResult) judge(ring atrest.Keyring, census encryption.Census) {
 }
 
 // Code is 1 if something needs attention.
-func (r *StatusResult) Code() phases.Code { return app.FailedUnless(len(r.Findings) == 0) }
+func (r *StatusResult) Code() faults.Code { return app.FailedUnless(len(r.Findings) == 0) }
 
 // Text writes the result for people.
 func (r *StatusResult) Text(w io.Writer) error {

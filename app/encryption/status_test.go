@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hactl/hactl/phases/encryption"
-	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/phases/controlplane/encryption"
 )
 
 func TestStatusJudgesKeys(t *testing.T) {

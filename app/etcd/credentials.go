@@ -13,11 +13,12 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/certs/pki"
 )
 
 // ExportInput is what Export needs from its caller.
@@ -38,7 +39,7 @@ type ExportInput struct {
 // etcd cluster into an archive or a directory: CA, certificates and their
 // keys, never the key of the CA. A directory has the shape of
 // /etc/kubernetes/pki.
-func Export(ctx context.Context, a *app.App, in ExportInput, notify func(phases.Event)) (*ExportResult, error) {
+func Export(ctx context.Context, a *app.App, in ExportInput, notify func(workflow.Event)) (*ExportResult, error) {
 	h, err := openHoster(ctx, a.Ports, in.HostInput)
 	if err != nil {
 		return nil, err
@@ -47,7 +48,7 @@ func Export(ctx context.Context, a *app.App, in ExportInput, notify func(phases.
 	if err := h.Acquire(ctx, "hactl etcd credentials export"); err != nil {
 		return nil, err
 	}
-	t := &bundle.Export{Host: h.Host, To: cmp.Or(in.File, in.Directory), Now: h.Now}
+	t := &certarchive.Export{Host: h.Host, To: cmp.Or(in.File, in.Directory), Now: h.Now}
 	if in.File != "" {
 		t.Lock = &sealed.Lock{Passphrase: in.Passphrase, Recipients: in.Recipients}
 	}
@@ -55,16 +56,16 @@ func Export(ctx context.Context, a *app.App, in ExportInput, notify func(phases.
 		return nil, err
 	}
 	r := &ExportResult{File: in.File, Directory: in.Directory, Member: in.Member}
-	prepare, purpose := h.exportClient, bundle.ForClient
+	prepare, purpose := h.exportClient, certarchive.ForClient
 	if in.Member != "" {
-		prepare, purpose = h.exportMember, bundle.ForMember
+		prepare, purpose = h.exportMember, certarchive.ForMember
 	}
 	if t.From, err = prepare(ctx, in, r, notify); err != nil {
 		return nil, err
 	}
-	l := bundle.EtcdLayout(h.In.CertDir, purpose)
+	l := certarchive.EtcdLayout(h.In.CertDir, purpose)
 	t.Layout, r.Files = &l, l.Names()
-	if err := phases.Run(ctx, bundle.ExportPhases(), t, phases.Options{Notify: notify, Now: h.Now}); err != nil {
+	if err := workflow.Run(ctx, certarchive.ExportPhases(), t, workflow.Options{Notify: notify, Now: h.Now}); err != nil {
 		return nil, err
 	}
 	for _, file := range t.Bundle.Files {
@@ -78,7 +79,7 @@ func Export(ctx context.Context, a *app.App, in ExportInput, notify func(phases.
 }
 
 // etcdPin is the hash of the CA in a bundle of an etcd host.
-func etcdPin(b *bundle.Bundle) (string, error) {
+func etcdPin(b *certarchive.Bundle) (string, error) {
 	ca, err := certs.ParseCerts(b.Files["etcd/ca.crt"].Data)
 	if err != nil {
 		return "", err
@@ -88,12 +89,12 @@ func etcdPin(b *bundle.Bundle) (string, error) {
 
 // exportClient makes the pair of the API servers if it does not exist yet, and
 // returns the files that it is in.
-func (h *Hoster) exportClient(ctx context.Context, _ ExportInput, r *ExportResult, notify func(phases.Event)) (host.Files, error) {
+func (h *Hoster) exportClient(ctx context.Context, _ ExportInput, r *ExportResult, notify func(workflow.Event)) (host.Files, error) {
 	t := h.pkiTask()
-	list := []phases.Phase[pki.Task]{pki.EtcdClientPhase()}
-	err := phases.Run(ctx, list, &t, phases.Options{Now: h.Now})
+	list := []workflow.Phase[pki.Task]{pki.EtcdClientPhase()}
+	err := workflow.Run(ctx, list, &t, workflow.Options{Now: h.Now})
 	if errors.Is(err, certs.ErrExternalCA) {
-		return nil, phases.CodeFailed.Fault("this host cannot make certificates for API servers", certs.ErrExternalCA,
+		return nil, faults.CodeFailed.Fault("this host cannot make certificates for API servers", certs.ErrExternalCA,
 			"run this on the host where hactl etcd init ran: it has the key of the CA")
 	}
 	if err != nil {
@@ -109,11 +110,11 @@ func (h *Hoster) exportClient(ctx context.Context, _ ExportInput, r *ExportResul
 
 // exportMember makes the certificates of another host in memory, and returns
 // that memory.
-func (h *Hoster) exportMember(ctx context.Context, in ExportInput, r *ExportResult, _ func(phases.Event)) (host.Files, error) {
+func (h *Hoster) exportMember(ctx context.Context, in ExportInput, r *ExportResult, _ func(workflow.Event)) (host.Files, error) {
 	name, text, _ := strings.Cut(in.Member, "=")
 	address, err := netip.ParseAddr(text)
 	if bad := validation.IsDNS1123Subdomain(name); err != nil || len(bad) > 0 {
-		return nil, phases.CodeUsage.Fault(fmt.Sprintf("--for-member: %q is not NAME=ADDRESS", in.Member), nil, "write it as etcd-2=10.0.0.32, with the host name that it has")
+		return nil, faults.CodeUsage.Fault(fmt.Sprintf("--for-member: %q is not NAME=ADDRESS", in.Member), nil, "write it as etcd-2=10.0.0.32, with the host name that it has")
 	}
 	t := h.pkiTask()
 	t.NodeName, t.AdvertiseAddress = name, address.Unmap()
@@ -142,17 +143,17 @@ type ImportInput struct {
 
 // Import verifies what Export wrote and installs it on this machine, a
 // control plane or an etcd host: all of it or nothing.
-func Import(ctx context.Context, a *app.App, in ImportInput, notify func(phases.Event)) (*ImportResult, error) {
+func Import(ctx context.Context, a *app.App, in ImportInput, notify func(workflow.Event)) (*ImportResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl etcd credentials import")
 	if err != nil {
 		return nil, err
 	}
 	defer m.Close()
-	t := &bundle.Import{
+	t := &certarchive.Import{
 		Host: m.Host, From: in.From, Key: sealed.Key{Passphrase: in.Passphrase, Identities: in.Identities},
 		Dir: cmp.Or(in.CertDir, config.DefaultCertsDir), Etcd: true, Pins: in.Pins, Now: m.Now,
 	}
-	if err := phases.Run(ctx, bundle.ImportPhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, certarchive.ImportPhases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &ImportResult{From: in.From, DryRun: in.DryRun, Files: t.Files()}, nil

@@ -12,9 +12,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/pki"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/certs/pki"
 )
 
 // TestEtcdArchive brings the credentials to a control plane and to a further
@@ -34,7 +35,7 @@ func TestEtcdArchive(t *testing.T) {
 		const archive = "/root/hactl-etcd.age"
 		for name, member := range map[string]string{"cp-1": "", "etcd-2": "etcd-2=10.0.0.32"} {
 			export := ExportInput{File: archive, Recipients: []string{key.Recipient().String()}, Member: member}
-			r, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(phases.Event) {})
+			r, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(workflow.Event) {})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -45,21 +46,21 @@ func TestEtcdArchive(t *testing.T) {
 			if want := "hactl etcd credentials import hactl-etcd.age --ca-cert-hash " + r.CACertHash; !strings.Contains(text.String(), want) {
 				t.Errorf("the text lacks %q:\n%s", want, text.String())
 			}
-			if _, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(phases.Event) {}); app.Explain(err).Code != phases.CodeUnsafe {
+			if _, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(workflow.Event) {}); app.Explain(err).Code != faults.CodeUnsafe {
 				t.Errorf("exported twice into one archive: %v", err)
 			}
 			second := w.Host(name, "10.0.0.32")
 			second.File(archive, string(first.Read(archive)), 0o600)
 			in := ImportInput{From: archive, Identities: []config.Secret{config.Secret(key.String())}, Pins: []string{r.CACertHash}, DryRun: true}
 			before := second.Snapshot()
-			if _, err := Import(t.Context(), &app.App{Ports: second.Ports()}, in, func(phases.Event) {}); err != nil {
+			if _, err := Import(t.Context(), &app.App{Ports: second.Ports()}, in, func(workflow.Event) {}); err != nil {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(before, second.Snapshot()); diff != "" {
 				t.Errorf("the dry run has changed: -before +after\n%s", diff)
 			}
 			in.DryRun = false
-			got, err := Import(t.Context(), &app.App{Ports: second.Ports()}, in, func(phases.Event) {})
+			got, err := Import(t.Context(), &app.App{Ports: second.Ports()}, in, func(workflow.Event) {})
 			if err != nil || len(got.Files) != len(r.Files) {
 				t.Fatalf("import: %+v, %v", got, err)
 			}
@@ -83,8 +84,8 @@ func TestEtcdFiles(t *testing.T) {
 			members = append(members, l.Base+".crt", l.Base+".key")
 		}
 	}
-	for purpose, want := range map[bundle.Purpose][]string{bundle.ForClient: pki.EtcdClientFiles(), bundle.ForMember: members} {
-		if diff := cmp.Diff(want, bundle.EtcdLayout(apptest.PKIDir, purpose).Names()); diff != "" {
+	for purpose, want := range map[certarchive.Purpose][]string{certarchive.ForClient: pki.EtcdClientFiles(), certarchive.ForMember: members} {
+		if diff := cmp.Diff(want, certarchive.EtcdLayout(apptest.PKIDir, purpose).Names()); diff != "" {
 			t.Errorf("%s: -made +travels\n%s", purpose, diff)
 		}
 	}

@@ -20,16 +20,17 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/machine/preflight"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -68,26 +69,26 @@ type HostTasks struct {
 }
 
 // InitPhases is etcd init, from top to bottom.
-func InitPhases() []phases.Phase[HostTasks] {
-	return []phases.Phase[HostTasks]{
-		phases.Lift(preflight.EtcdHostPhase(), (*HostTasks).preflightTask),
-		phases.Lift(pki.EtcdHostPhase(), (*HostTasks).pkiTask),
-		phases.Lift(etcdhost.KubeletPhase(), (*HostTasks).memberTask),
-		phases.Lift(etcdhost.MemberPhase(), (*HostTasks).memberTask),
-		phases.Lift(etcdhost.WaitPhase(), (*HostTasks).memberTask),
+func InitPhases() []workflow.Phase[HostTasks] {
+	return []workflow.Phase[HostTasks]{
+		workflow.Lift(preflight.EtcdHostPhase(), (*HostTasks).preflightTask),
+		workflow.Lift(pki.EtcdHostPhase(), (*HostTasks).pkiTask),
+		workflow.Lift(etcdhost.KubeletPhase(), (*HostTasks).memberTask),
+		workflow.Lift(etcdhost.MemberPhase(), (*HostTasks).memberTask),
+		workflow.Lift(etcdhost.WaitPhase(), (*HostTasks).memberTask),
 		snapshotsPhase(),
 	}
 }
 
 // JoinPhases is etcd join, from top to bottom.
-func JoinPhases() []phases.Phase[HostTasks] {
-	return []phases.Phase[HostTasks]{
-		phases.Lift(preflight.EtcdHostPhase(), (*HostTasks).preflightTask),
-		phases.Lift(pki.EtcdMemberPhase(), (*HostTasks).pkiTask),
-		phases.Lift(etcdhost.CheckPhase(), (*HostTasks).memberTask),
-		phases.Lift(etcdhost.KubeletPhase(), (*HostTasks).memberTask),
-		phases.Lift(etcdhost.JoinPhase(), (*HostTasks).memberTask),
-		phases.Lift(etcdhost.WaitPhase(), (*HostTasks).memberTask),
+func JoinPhases() []workflow.Phase[HostTasks] {
+	return []workflow.Phase[HostTasks]{
+		workflow.Lift(preflight.EtcdHostPhase(), (*HostTasks).preflightTask),
+		workflow.Lift(pki.EtcdMemberPhase(), (*HostTasks).pkiTask),
+		workflow.Lift(etcdhost.CheckPhase(), (*HostTasks).memberTask),
+		workflow.Lift(etcdhost.KubeletPhase(), (*HostTasks).memberTask),
+		workflow.Lift(etcdhost.JoinPhase(), (*HostTasks).memberTask),
+		workflow.Lift(etcdhost.WaitPhase(), (*HostTasks).memberTask),
 		snapshotsPhase(),
 	}
 }
@@ -100,19 +101,19 @@ func (s *HostTasks) memberTask() *etcdhost.Task { return &s.Member }
 
 // Init makes this host the first member of an etcd cluster that has hosts
 // of its own. Title gets the title of the run, notify its events.
-func Init(ctx context.Context, a *app.App, in HostInput, title func(string), notify func(phases.Event)) (*HostResult, error) {
+func Init(ctx context.Context, a *app.App, in HostInput, title func(string), notify func(workflow.Event)) (*HostResult, error) {
 	return makeHost(ctx, a, InitPhases(), in, title, notify)
 }
 
 // Join makes this host a further member. See Init.
-func Join(ctx context.Context, a *app.App, in HostInput, title func(string), notify func(phases.Event)) (*HostResult, error) {
+func Join(ctx context.Context, a *app.App, in HostInput, title func(string), notify func(workflow.Event)) (*HostResult, error) {
 	if len(in.Endpoints) == 0 {
-		return nil, phases.CodeUsage.Fault("no member of the etcd cluster is named", nil, "name one or several that run: hactl etcd join https://ADDRESS:2379")
+		return nil, faults.CodeUsage.Fault("no member of the etcd cluster is named", nil, "name one or several that run: hactl etcd join https://ADDRESS:2379")
 	}
 	return makeHost(ctx, a, JoinPhases(), in, title, notify)
 }
 
-func makeHost(ctx context.Context, a *app.App, list []phases.Phase[HostTasks], in HostInput, title func(string), notify func(phases.Event)) (*HostResult, error) {
+func makeHost(ctx context.Context, a *app.App, list []workflow.Phase[HostTasks], in HostInput, title func(string), notify func(workflow.Event)) (*HostResult, error) {
 	o, err := app.Options(list, in.Only, in.Skip, notify, a.Now)
 	if err != nil {
 		return nil, err
@@ -133,7 +134,7 @@ func makeHost(ctx context.Context, a *app.App, list []phases.Phase[HostTasks], i
 	if len(in.Only) == 0 {
 		title(fmt.Sprintf("etcd %s of %s (%s)", h.verb(), s.Member.Name, s.Member.Address))
 	}
-	if err := phases.Run(ctx, list, s, o); err != nil {
+	if err := workflow.Run(ctx, list, s, o); err != nil {
 		return nil, err
 	}
 	return h.Result(ctx, s), nil
@@ -182,7 +183,7 @@ func (h *Hoster) ownAddress(ctx context.Context) (netip.Addr, error) {
 	if address, err := netip.ParseAddr(etcd.HostOf(staticpods.ServerURL(ctx, h.Host))); err == nil {
 		return address, nil
 	}
-	return netip.Addr{}, phases.CodeUsage.Fault("this machine has no default route to take its address from", err,
+	return netip.Addr{}, faults.CodeUsage.Fault("this machine has no default route to take its address from", err,
 		"name the address at which the other hosts reach this one: --advertise-address")
 }
 
@@ -203,7 +204,7 @@ func (h *Hoster) complete(ctx context.Context) error {
 		}
 	}
 	if bad := validation.IsDNS1123Subdomain(in.Name); len(bad) > 0 {
-		return phases.CodeUsage.Fault(fmt.Sprintf("%q cannot be the name of an etcd host: %s", in.Name, bad[0]), nil, "choose another: --node-name NAME")
+		return faults.CodeUsage.Fault(fmt.Sprintf("%q cannot be the name of an etcd host: %s", in.Name, bad[0]), nil, "choose another: --node-name NAME")
 	}
 	for _, dir := range []struct {
 		flag, usual string
@@ -211,17 +212,17 @@ func (h *Hoster) complete(ctx context.Context) error {
 	}{{"--cert-dir", config.DefaultCertsDir, &in.CertDir}, {"--data-dir", config.DefaultEtcdDir, &in.DataDir}} {
 		*dir.into = cmp.Or(*dir.into, dir.usual)
 		if !filepath.IsAbs(*dir.into) || strings.ContainsAny(*dir.into, " \t\n\"'\\%$") {
-			return phases.CodeUsage.Fault(dir.flag+" cannot be "+*dir.into, nil, "give an absolute path, without white space, quotes, \\, % and $")
+			return faults.CodeUsage.Fault(dir.flag+" cannot be "+*dir.into, nil, "give an absolute path, without white space, quotes, \\, % and $")
 		}
 		*dir.into = filepath.Clean(*dir.into)
 	}
 	if in.Runtime != "" && !slices.Contains(etcdhost.Runtimes(), etcdhost.Runtime(in.Runtime)) {
-		return phases.CodeUsage.Fault("--runtime cannot be "+in.Runtime, nil, "use static-pod or systemd")
+		return faults.CodeUsage.Fault("--runtime cannot be "+in.Runtime, nil, "use static-pod or systemd")
 	}
 	for _, arg := range in.Args {
 		name, _, hasValue := strings.Cut(arg, "=")
 		if !hasValue || !flagName.MatchString(name) || !etcd.IsTuning(name) || strings.ContainsFunc(arg, unicode.IsControl) {
-			return phases.CodeUsage.Fault(fmt.Sprintf("--etcd-arg cannot be %.80q", arg), errors.New("hactl sets the member's name, addresses and files"),
+			return faults.CodeUsage.Fault(fmt.Sprintf("--etcd-arg cannot be %.80q", arg), errors.New("hactl sets the member's name, addresses and files"),
 				"write another flag of etcd as NAME=VALUE, such as quota-backend-bytes=8589934592")
 		}
 	}
@@ -233,10 +234,10 @@ func (h *Hoster) complete(ctx context.Context) error {
 	return nil
 }
 
-func (h *Hoster) Tasks(ctx context.Context, list []phases.Phase[HostTasks]) (*HostTasks, error) {
+func (h *Hoster) Tasks(ctx context.Context, list []workflow.Phase[HostTasks]) (*HostTasks, error) {
 	s := &HostTasks{Member: h.memberTask(), pki: h.pkiTask()}
 	t := &s.Member
-	if phases.Needed(list, h.In.Only, func(p *phases.Phase[HostTasks]) bool { return slices.Contains(p.Flags, "runtime") }) {
+	if workflow.Needed(list, h.In.Only, func(p *workflow.Phase[HostTasks]) bool { return slices.Contains(p.Flags, "runtime") }) {
 		if err := t.ChooseRuntime(ctx, etcdhost.Runtime(h.In.Runtime), h.Programs); err != nil {
 			return nil, err
 		}
@@ -351,7 +352,7 @@ type RemoveInput struct {
 // Remove takes a member out of the etcd cluster of this host. A removal
 // that would cost the quorum is always refused. It may run again. Title gets the
 // title of the run, notify its events.
-func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string), notify func(phases.Event)) (_ *RemoveResult, err error) {
+func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string), notify func(workflow.Event)) (_ *RemoveResult, err error) {
 	h, err := openHoster(ctx, a.Ports, in.HostInput)
 	if err != nil {
 		return nil, err
@@ -380,7 +381,7 @@ func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string),
 	}
 	before, unlisted := cluster.Members(ctx) // afterwards, the member that answers here may be gone
 	title("removal of etcd member " + in.Member)
-	if err := phases.Run(ctx, etcdhost.RemovePhases(), t, phases.Options{Notify: notify, Now: h.Now}); err != nil {
+	if err := workflow.Run(ctx, etcdhost.RemovePhases(), t, workflow.Options{Notify: notify, Now: h.Now}); err != nil {
 		return nil, err
 	}
 	if err := h.stopSnapshots(ctx, t, notify); err != nil {
@@ -399,11 +400,11 @@ func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string),
 }
 
 // stopSnapshots removes the timer for snapshots from this host if its own member was removed.
-func (h *Hoster) stopSnapshots(ctx context.Context, t *etcdhost.RemoveTask, notify func(phases.Event)) error {
+func (h *Hoster) stopSnapshots(ctx context.Context, t *etcdhost.RemoveTask, notify func(workflow.Event)) error {
 	own := func(m etcd.MemberHealth) bool { return t.Data != nil && m.ID == t.Data.Member }
 	if !slices.ContainsFunc(t.Members, own) || !autosnapshot.Made(ctx, h.Host) {
 		return nil
 	}
-	list := []phases.Phase[autosnapshot.Setup]{autosnapshot.DisablePhase()}
-	return phases.Run(ctx, list, &autosnapshot.Setup{Host: h.Host}, phases.Options{Notify: notify, Now: h.Now})
+	list := []workflow.Phase[autosnapshot.Setup]{autosnapshot.DisablePhase()}
+	return workflow.Run(ctx, list, &autosnapshot.Setup{Host: h.Host}, workflow.Options{Notify: notify, Now: h.Now})
 }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases/etcdhost"
-	"github.com/hactl/hactl/phases/port/host/hosttest"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
 )
 
 func TestHostJoinsWithTheClustersEtcd(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases/migration"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/datastore/migration"
 )
 
 // storedCluster is the data of an etcd, as API servers write it.

@@ -12,14 +12,13 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // HostResult is the result of Init and Join.
@@ -125,13 +124,13 @@ type StatusResult struct {
 }
 
 // Code is the exit code that goes with the result.
-func (r *StatusResult) Code() phases.Code { return app.FailedUnless(r.Healthy) }
+func (r *StatusResult) Code() faults.Code { return app.FailedUnless(r.Healthy) }
 
 func (r *StatusResult) judge() {
 	add := func(format string, args ...any) { r.Problems = append(r.Problems, fmt.Sprintf(format, args...)) }
 	switch {
 	case r.Split != nil:
-		fixes := nodeinfo.Fixes(r.Split.OnNodes()).Texts()
+		fixes := faults.Fixes(r.Split.OnNodes()).Texts()
 		add("%s:\n%s\n%s", r.Split.What(), r.Split, strings.Join(fixes, "\n"))
 	case r.Error != "":
 		add("etcd cannot be asked: %s; see: systemctl status %s kubelet", r.Error, etcdmember.UnitName)
@@ -262,8 +261,8 @@ func (r *ExportResult) Text(w io.Writer) error {
 
 // ImportResult is what was installed.
 type ImportResult struct {
-	From  string                `json:"from"`
-	Files []bundle.ImportedFile `json:"files"`
+	From  string                     `json:"from"`
+	Files []certarchive.ImportedFile `json:"files"`
 	// DryRun says that nothing was written: "installed" is what would be.
 	DryRun bool `json:"dryRun"`
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"github.com/hactl/hactl/internal/history"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
 )
 
 // hostTimer is the input of the phase that gives an etcd host its keyless timer.
@@ -17,8 +17,8 @@ type hostTimer struct {
 	skip string
 }
 
-func snapshotsPhase() phases.Phase[HostTasks] {
-	p := phases.Lift(autosnapshot.FollowPhase(), func(s *HostTasks) *autosnapshot.Setup { return &s.snapshots.Setup })
+func snapshotsPhase() workflow.Phase[HostTasks] {
+	p := workflow.Lift(autosnapshot.FollowPhase(), func(s *HostTasks) *autosnapshot.Setup { return &s.snapshots.Setup })
 	p.Skip = func(s *HostTasks) string { return s.snapshots.skip }
 	return p
 }

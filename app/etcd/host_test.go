@@ -19,10 +19,11 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // Run is Init, or Join with endpoints. The interface of world has the
@@ -33,11 +34,11 @@ func Run(m *apptest.EtcdMachine, in HostInput) (*HostResult, error) {
 		list = JoinPhases()
 	}
 	in.Ignore = []string{"AdvertiseAddress"}
-	return makeHost(m.T.Context(), &app.App{Ports: m.Ports()}, list, in, func(string) {}, func(phases.Event) {})
+	return makeHost(m.T.Context(), &app.App{Ports: m.Ports()}, list, in, func(string) {}, func(workflow.Event) {})
 }
 
 func removeMember(m *apptest.EtcdMachine, in RemoveInput) (*RemoveResult, error) {
-	return Remove(m.T.Context(), &app.App{Ports: m.Ports()}, in, func(string) {}, func(phases.Event) {})
+	return Remove(m.T.Context(), &app.App{Ports: m.Ports()}, in, func(string) {}, func(workflow.Event) {})
 }
 
 // carry copies a directory from one host to another, as scp would.
@@ -71,7 +72,7 @@ func TestEtcdHosts(t *testing.T) {
 			t.Errorf("without certificates: %+v", x)
 		}
 		export := ExportInput{Directory: "/root/etcd-2", Member: "etcd-2=10.0.0.32"}
-		r, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(phases.Event) {})
+		r, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(workflow.Event) {})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -81,7 +82,7 @@ func TestEtcdHosts(t *testing.T) {
 		}, r.Files); diff != "" {
 			t.Errorf("exported: -want +got\n%s", diff)
 		}
-		if _, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(phases.Event) {}); app.Explain(err).Code != phases.CodeUnsafe {
+		if _, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(workflow.Event) {}); app.Explain(err).Code != faults.CodeUnsafe {
 			t.Errorf("exported twice into one directory: %v", err)
 		}
 		carry(first, second, "/root/etcd-2", apptest.PKIDir)
@@ -103,7 +104,7 @@ func TestEtcdHostExposedKeys(t *testing.T) {
 		}
 		m.File(key, string(m.Read(key)), 0o644)
 		_, err := makeHost(t.Context(), &app.App{Ports: m.Ports()}, InitPhases(), HostInput{Ignore: []string{"AdvertiseAddress"}},
-			func(string) {}, func(e phases.Event) { l.Events = append(l.Events, e) })
+			func(string) {}, func(e workflow.Event) { l.Events = append(l.Events, e) })
 		if err != nil || !l.Warns("other users can access "+key+": its mode is 0644; run: chmod 600 ") {
 			t.Errorf("no warning; %v", err)
 		}
@@ -144,7 +145,7 @@ func TestEtcdJoinDryRun(t *testing.T) {
 			t.Fatal(err)
 		}
 		export := ExportInput{Directory: "/root/etcd-2", Member: "etcd-2=10.0.0.32"}
-		if _, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(phases.Event) {}); err != nil {
+		if _, err := Export(t.Context(), &app.App{Ports: first.Ports()}, export, func(workflow.Event) {}); err != nil {
 			t.Fatal(err)
 		}
 		carry(first, second, "/root/etcd-2", apptest.PKIDir)
@@ -180,13 +181,13 @@ func TestEtcdClientExport(t *testing.T) {
 		w := apptest.NewEtcdWorld(t)
 		m := w.Host("etcd-1", "10.0.0.31")
 		in := ExportInput{Directory: "/root/client"}
-		if _, err := Export(t.Context(), &app.App{Ports: m.Ports()}, in, func(phases.Event) {}); err == nil {
+		if _, err := Export(t.Context(), &app.App{Ports: m.Ports()}, in, func(workflow.Event) {}); err == nil {
 			t.Error("exported from a host without etcd")
 		}
 		if _, err := Run(m, HostInput{}); err != nil {
 			t.Fatal(err)
 		}
-		r, err := Export(t.Context(), &app.App{Ports: m.Ports()}, in, func(phases.Event) {})
+		r, err := Export(t.Context(), &app.App{Ports: m.Ports()}, in, func(workflow.Event) {})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -235,7 +236,7 @@ func TestEtcdStatusAndRemove(t *testing.T) {
 		}
 		alarm()
 		remove := RemoveInput{Member: "etcd-3"}
-		if x := app.Explain(errOf(removeMember(m, remove))); x.Code != phases.CodeUnsafe {
+		if x := app.Explain(errOf(removeMember(m, remove))); x.Code != faults.CodeUnsafe {
 			t.Errorf("one that is alive: %+v", x)
 		}
 		if err := w.Etcd.Kill("etcd-3"); err != nil {
@@ -268,14 +269,14 @@ func TestEtcdStatusAndRemove(t *testing.T) {
 		if r, err := Status(t.Context(), &app.App{Ports: m.Ports()}, HostInput{}); err != nil || r.Healthy {
 			t.Errorf("status of another cluster: %+v, %v", r, err)
 		}
-		if x := app.Explain(errOf(removeMember(m, RemoveInput{Member: "etcd-4", Force: true}))); x.Code != phases.CodeUnsafe || !strings.Contains(x.What, "same cluster") {
+		if x := app.Explain(errOf(removeMember(m, RemoveInput{Member: "etcd-4", Force: true}))); x.Code != faults.CodeUnsafe || !strings.Contains(x.What, "same cluster") {
 			t.Errorf("removal from another cluster: %+v", x)
 		}
 		m.File(config.DefaultEtcdDir+"/member/wal/0.wal", string(etcdtest.LogHead(1, etcdtest.MemoryClusterID)), 0o600)
 		if err := errors.Join(w.Etcd.Kill("etcd-2"), w.Etcd.Kill("etcd-4")); err != nil {
 			t.Fatal(err)
 		}
-		if x := app.Explain(errOf(removeMember(m, RemoveInput{Member: "10.0.0.31", Force: true}))); x.Code != phases.CodeUnsafe {
+		if x := app.Explain(errOf(removeMember(m, RemoveInput{Member: "10.0.0.31", Force: true}))); x.Code != faults.CodeUnsafe {
 			t.Errorf("the last that answers: %+v", x)
 		}
 	})

@@ -12,20 +12,20 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/disk"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/recovery"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/etcd/recovery"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -147,7 +147,7 @@ func askDatastore(ctx context.Context, m *app.Machine, urls []string) (*os.File,
 		}
 		errs = append(errs, err)
 	}
-	return nil, phases.CodeFailed.Fault("the datastore gives no copy of its database", errors.Join(errs...), "try again in some seconds")
+	return nil, faults.CodeFailed.Fault("the datastore gives no copy of its database", errors.Join(errs...), "try again in some seconds")
 }
 
 func scratchWith(fill func(*os.File) error) (*os.File, error) {

@@ -10,17 +10,18 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/symptom"
-	"github.com/hactl/hactl/phases/topology"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/crashlog"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/etcd/etcdmove"
+	"github.com/hactl/hactl/phases/etcd/member"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -37,15 +38,15 @@ type MoveInput struct {
 type mover struct {
 	m       *app.Machine
 	config  *config.Init
-	task    topology.Task
+	task    etcdmove.Task
 	member  member.JoinTask
-	service topology.Takeover
+	service etcdmove.Takeover
 	pki     pki.Task
 }
 
-func (v *mover) topologyTask() *topology.Task    { return &v.task }
+func (v *mover) topologyTask() *etcdmove.Task    { return &v.task }
 func (v *mover) memberTask() *member.JoinTask    { return &v.member }
-func (v *mover) serviceTask() *topology.Takeover { return &v.service }
+func (v *mover) serviceTask() *etcdmove.Takeover { return &v.service }
 func (v *mover) pkiTask() *pki.Task              { return &v.pki }
 
 func openMover(ctx context.Context, m *app.Machine) (*mover, error) {
@@ -55,7 +56,7 @@ func openMover(ctx context.Context, m *app.Machine) (*mover, error) {
 	}
 	at, err := netip.ParseAddrPort(strings.TrimPrefix(own, "https://"))
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("this machine is not a control plane", nil, "on an etcd host, use hactl etcd join and hactl etcd remove")
+		return nil, faults.CodeUsage.Fault("this machine is not a control plane", nil, "on an etcd host, use hactl etcd join and hactl etcd remove")
 	}
 	m.ConnectRunning(ctx, own, "")
 	cluster, err := m.Fetch(ctx, own)
@@ -63,7 +64,7 @@ func openMover(ctx context.Context, m *app.Machine) (*mover, error) {
 		return nil, err
 	}
 	if cluster.Datastore != nil {
-		return nil, phases.CodeUsage.Fault("this cluster keeps its data in "+string(cluster.Datastore.Type), nil, "first run: hactl datastore migrate --to etcd")
+		return nil, faults.CodeUsage.Fault("this cluster keeps its data in "+string(cluster.Datastore.Type), nil, "first run: hactl datastore migrate --to etcd")
 	}
 	if err := m.MayBegin(ctx, app.Reconfiguration, m.API); err != nil {
 		return nil, err
@@ -86,7 +87,7 @@ func openMover(ctx context.Context, m *app.Machine) (*mover, error) {
 	c.Cluster, c.Node.Name, c.Local.Address, c.Local.Port = *cluster, names[0], at.Addr(), at.Port()
 	c.Default()
 	prefix, _ := staticpod.Flag(server, "etcd-prefix")
-	v.task = topology.Task{
+	v.task = etcdmove.Task{
 		Node: staticpods.Node{Host: m.Host, Runtime: m.Runtime, Name: names[0]}, Address: at.Addr(), CertDir: c.Cluster.CertificatesDir,
 		Client: app.EtcdOfServer(server), Prefix: cmp.Or(prefix, "/registry"), Recorded: c.Cluster.Etcd,
 		Timeouts: c.Timeouts, Now: m.Now, Imagined: m.Files != nil,
@@ -115,7 +116,7 @@ func (v *mover) connect(ctx context.Context) error {
 }
 
 // move runs the phases of one command on this control plane.
-func move(ctx context.Context, a *app.App, in MoveInput, verb string, notify func(phases.Event), run func(*mover, phases.Options) error) (*MoveResult, error) {
+func move(ctx context.Context, a *app.App, in MoveInput, verb string, notify func(workflow.Event), run func(*mover, workflow.Options) error) (*MoveResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl etcd move "+verb)
 	if err != nil {
 		return nil, err
@@ -123,7 +124,7 @@ func move(ctx context.Context, a *app.App, in MoveInput, verb string, notify fun
 	defer m.Close()
 	v, err := openMover(ctx, m)
 	if err == nil {
-		err = run(v, phases.Options{Notify: notify, Now: m.Now})
+		err = run(v, workflow.Options{Notify: notify, Now: m.Now})
 	}
 	if err != nil {
 		return nil, err
@@ -146,58 +147,58 @@ func move(ctx context.Context, a *app.App, in MoveInput, verb string, notify fun
 
 // MoveCheck refuses an etcd that cannot move, and changes nothing. Title gets the title of the run,
 // notify its events.
-func MoveCheck(ctx context.Context, a *app.App, in MoveInput, title func(string), notify func(phases.Event)) (*MoveResult, error) {
+func MoveCheck(ctx context.Context, a *app.App, in MoveInput, title func(string), notify func(workflow.Event)) (*MoveResult, error) {
 	in.DryRun = true
-	return move(ctx, a, in, "check", notify, func(v *mover, o phases.Options) error {
+	return move(ctx, a, in, "check", notify, func(v *mover, o workflow.Options) error {
 		title("check of etcd before a move")
-		return phases.Run(ctx, []phases.Phase[topology.Task]{topology.CheckPhase()}, &v.task, o)
+		return workflow.Run(ctx, []workflow.Phase[etcdmove.Task]{etcdmove.CheckPhase()}, &v.task, o)
 	})
 }
 
 // MoveOut takes this control plane's member out of an etcd that has moved to other hosts. See MoveCheck.
-func MoveOut(ctx context.Context, a *app.App, in MoveInput, title func(string), notify func(phases.Event)) (*MoveResult, error) {
-	return move(ctx, a, in, "out", notify, func(v *mover, o phases.Options) error {
+func MoveOut(ctx context.Context, a *app.App, in MoveInput, title func(string), notify func(workflow.Event)) (*MoveResult, error) {
+	return move(ctx, a, in, "out", notify, func(v *mover, o workflow.Options) error {
 		title("move of etcd out of " + v.task.Name)
-		return phases.Run(ctx, topology.OutPhases(), &v.task, o)
+		return workflow.Run(ctx, etcdmove.OutPhases(), &v.task, o)
 	})
 }
 
 // MoveIn gives this control plane a member of the etcd that its API server uses. See MoveCheck.
-func MoveIn(ctx context.Context, a *app.App, in MoveInput, title func(string), notify func(phases.Event)) (*MoveResult, error) {
-	return move(ctx, a, in, "in", notify, func(v *mover, o phases.Options) error {
+func MoveIn(ctx context.Context, a *app.App, in MoveInput, title func(string), notify func(workflow.Event)) (*MoveResult, error) {
+	return move(ctx, a, in, "in", notify, func(v *mover, o workflow.Options) error {
 		if err := v.fillMember(ctx, in, notify); err != nil {
 			return err
 		}
 		title("move of etcd into " + v.task.Name)
-		return phases.Run(ctx, moveInPhases(), v, o)
+		return workflow.Run(ctx, moveInPhases(), v, o)
 	})
 }
 
-func moveInPhases() []phases.Phase[mover] {
-	return []phases.Phase[mover]{
-		phases.Lift(topology.CheckPhase(), (*mover).topologyTask),
+func moveInPhases() []workflow.Phase[mover] {
+	return []workflow.Phase[mover]{
+		workflow.Lift(etcdmove.CheckPhase(), (*mover).topologyTask),
 		{Name: "service", Title: "compare the settings with those of the present members", Apply: func(ctx context.Context, v *mover) error {
 			if err := v.service.CheckService(ctx); err != nil {
 				return err
 			}
 			return v.task.CheckQuota(v.service.Local)
 		}},
-		phases.Lift(topology.AuthorityPhase(), (*mover).topologyTask),
+		workflow.Lift(etcdmove.AuthorityPhase(), (*mover).topologyTask),
 		{Name: "image", Title: "pull the image that fits the members", Apply: chooseImage},
-		phases.Lift(pki.EtcdMemberPhase(), (*mover).pkiTask),
-		phases.Lift(pki.EtcdClientPhase(), (*mover).pkiTask),
-		phases.Lift(topology.TakeoverPhase(), (*mover).serviceTask),
-		phases.Lift(member.JoinPhase(), (*mover).memberTask),
+		workflow.Lift(pki.EtcdMemberPhase(), (*mover).pkiTask),
+		workflow.Lift(pki.EtcdClientPhase(), (*mover).pkiTask),
+		workflow.Lift(etcdmove.TakeoverPhase(), (*mover).serviceTask),
+		workflow.Lift(member.JoinPhase(), (*mover).memberTask),
 		{Name: "journal", Title: "note that this node has a member", Apply: func(ctx context.Context, v *mover) error {
 			return v.task.NoteDataDir(ctx, v.config.Cluster.Etcd.Local.DataDir)
 		}},
 	}
 }
 
-func (v *mover) fillMember(ctx context.Context, in MoveInput, notify func(phases.Event)) error {
+func (v *mover) fillMember(ctx context.Context, in MoveInput, notify func(workflow.Event)) error {
 	m, c, t := v.m, v.config, &v.task
-	if nodefiles.Any(ctx, m.Host, topology.Left) {
-		return phases.CodeUnsafe.Fault("this node's earlier member has left, and its data is still in place", nil, "first finish that: hactl etcd move out")
+	if nodefiles.Any(ctx, m.Host, etcdmove.Left) {
+		return faults.CodeUnsafe.Fault("this node's earlier member has left, and its data is still in place", nil, "first finish that: hactl etcd move out")
 	}
 	local := *cmp.Or(in.Local, c.Cluster.Etcd.Local, &config.LocalEtcd{})
 	local.DataDir = cmp.Or(local.DataDir, config.DefaultEtcdDir)
@@ -222,11 +223,11 @@ func (v *mover) fillMember(ctx context.Context, in MoveInput, notify func(phases
 		Forget: func(ctx context.Context, _ bool) error { return t.AwaitPodGone(ctx) },
 	}
 	if v.member.Patches = patches; !t.Imagined {
-		watch := symptom.NewWatch(m.Runtime, etcdmember.PodName)
+		watch := crashlog.NewWatch(m.Runtime, etcdmember.PodName)
 		v.member.Crashed = watch.Crashed
 		v.member.Restart = func(ctx context.Context) error { return t.Restart(ctx, etcdmember.PodName, watch) }
 	}
-	v.service = topology.Takeover{Task: t, Local: &local, Write: v.member.Write, Crashed: v.member.Crashed, Turn: membership.Turn{
+	v.service = etcdmove.Takeover{Task: t, Local: &local, Write: v.member.Write, Crashed: v.member.Crashed, Turn: membership.Turn{
 		API: m.API, Name: t.Name, Now: m.Now, What: "this node may restart its etcd member",
 		Limit: 2 * c.Timeouts.ControlPlane, Again: "then run the same command again",
 	}}
@@ -238,7 +239,7 @@ func chooseImage(ctx context.Context, v *mover) error {
 	c := &v.config.Cluster
 	c.Running.Etcd = v.task.Tag(cmp.Or(c.Etcd.Local.ImageTag, v.member.OwnTag(ctx), c.EtcdTag()))
 	if tag := c.Etcd.Local.ImageTag; tag != "" && config.Minor(tag) != config.Minor(c.Running.Etcd) {
-		return phases.CodePreflight.Fault("etcd.local.imageTag is "+tag+", and the members run "+config.Minor(c.Running.Etcd), nil, "remove it, and upgrade etcd after the move")
+		return faults.CodePreflight.Fault("etcd.local.imageTag is "+tag+", and the members run "+config.Minor(c.Running.Etcd), nil, "remove it, and upgrade etcd after the move")
 	}
 	return v.task.Pull(ctx, c.EtcdImage())
 }

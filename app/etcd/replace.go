@@ -7,16 +7,17 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/replacement"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
+	"github.com/hactl/hactl/phases/etcd/replacement"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -32,11 +33,11 @@ type ReplaceInput struct {
 }
 
 // ReplacePhases is etcd member replace, from top to bottom.
-func ReplacePhases() []phases.Phase[replacement.Task] { return replacement.Phases() }
+func ReplacePhases() []workflow.Phase[replacement.Task] { return replacement.Phases() }
 
 // Replace gives this machine's etcd member new data, from the other members. Title gets
 // the title of the run, notify its events.
-func Replace(ctx context.Context, a *app.App, in ReplaceInput, title func(string), notify func(phases.Event)) (*ReplaceResult, error) {
+func Replace(ctx context.Context, a *app.App, in ReplaceInput, title func(string), notify func(workflow.Event)) (*ReplaceResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl etcd member replace")
 	if err != nil {
 		return nil, err
@@ -50,7 +51,7 @@ func Replace(ctx context.Context, a *app.App, in ReplaceInput, title func(string
 		return nil, err
 	}
 	title("replacement of etcd member " + in.Member)
-	if err := phases.Run(ctx, replacement.Phases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, replacement.Phases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &ReplaceResult{Member: in.Member, Backup: t.Backup, DryRun: m.Report()}, nil
@@ -86,7 +87,7 @@ func newReplacement(ctx context.Context, m *app.Machine, in ReplaceInput) (*repl
 	}
 	if !t.Found(ctx) {
 		if t.File = staticpod.Path(config.ManifestsDir, etcdmember.PodName); !t.Found(ctx) {
-			return nil, phases.CodeUsage.Fault("this machine has no etcd member", nil, "run this on the machine of the member that is to be replaced")
+			return nil, faults.CodeUsage.Fault("this machine has no etcd member", nil, "run this on the machine of the member that is to be replaced")
 		}
 		socket, err := m.RuntimeSocket(ctx)
 		if err != nil {

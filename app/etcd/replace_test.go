@@ -13,11 +13,12 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/internal/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/replacement"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/replacement"
 )
 
 // TestEtcdReplace replaces the first member of an etcd on hosts, which knows no other one.
@@ -29,10 +30,10 @@ func TestEtcdReplace(t *testing.T) {
 			t.Fatal(err)
 		}
 		replace := func(in ReplaceInput) (*ReplaceResult, error) {
-			return Replace(t.Context(), &app.App{Ports: m.Ports()}, in, func(string) {}, func(phases.Event) {})
+			return Replace(t.Context(), &app.App{Ports: m.Ports()}, in, func(string) {}, func(workflow.Event) {})
 		}
 		in := ReplaceInput{Member: "etcd-1", Endpoints: []string{"10.0.0.32"}}
-		refused := func(in ReplaceInput, code phases.Code, says string) {
+		refused := func(in ReplaceInput, code faults.Code, says string) {
 			t.Helper()
 			before := m.Snapshot()
 			if x := app.Explain(errOf(replace(in))); x.Code != code || !strings.Contains(x.What, says) || len(x.Fix) == 0 {
@@ -42,14 +43,14 @@ func TestEtcdReplace(t *testing.T) {
 				t.Errorf("%s: -before +after\n%s", says, diff)
 			}
 		}
-		refused(in, phases.CodeUnsafe, "no other member of etcd has the data")
+		refused(in, faults.CodeUnsafe, "no other member of etcd has the data")
 		for i, name := range []string{"etcd-2", "etcd-3"} {
 			w.Etcd.Join(name, []string{"https://10.0.0.32:2380", "https://10.0.0.33:2380"}[i])
 			time.Sleep(10 * time.Second) // of the bubble: the members are connected
 		}
-		refused(in, phases.CodeUnsafe, "etcd member etcd-1 works")
-		refused(ReplaceInput{Member: "etcd-1"}, phases.CodeUsage, "this machine knows no other member")
-		refused(ReplaceInput{Member: "etcd-2"}, phases.CodeUsage, `the etcd member of this machine is "etcd-1"`)
+		refused(in, faults.CodeUnsafe, "etcd member etcd-1 works")
+		refused(ReplaceInput{Member: "etcd-1"}, faults.CodeUsage, "this machine knows no other member")
+		refused(ReplaceInput{Member: "etcd-2"}, faults.CodeUsage, `the etcd member of this machine is "etcd-1"`)
 
 		if err := w.Etcd.Kill("etcd-1"); err != nil {
 			t.Fatal(err)
@@ -92,7 +93,7 @@ func TestEtcdReplace(t *testing.T) {
 			t.Fatal(err)
 		}
 		in.Force = true
-		refused(in, phases.CodeUnsafe, "etcd cannot replace a member now: 1 of the 2 others answer")
+		refused(in, faults.CodeUnsafe, "etcd cannot replace a member now: 1 of the 2 others answer")
 	})
 }
 

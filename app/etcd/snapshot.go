@@ -9,22 +9,22 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/etcdservice"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/disk"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/shared/etcdservice"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -61,7 +61,7 @@ func (in SnapshotSaveInput) room() func(context.Context, host.Host, ...disk.Need
 }
 
 // SnapshotSave writes an archive with everything that the cluster of this node is.
-func SnapshotSave(ctx context.Context, a *app.App, in SnapshotSaveInput, notify func(phases.Event)) (*SnapshotSaveResult, error) {
+func SnapshotSave(ctx context.Context, a *app.App, in SnapshotSaveInput, notify func(workflow.Event)) (*SnapshotSaveResult, error) {
 	command := "hactl etcd snapshot save"
 	if in.Scheduled {
 		command = app.SnapshotCommand
@@ -79,7 +79,7 @@ func SnapshotSave(ctx context.Context, a *app.App, in SnapshotSaveInput, notify 
 	return saveSnapshot(ctx, m, in, notify)
 }
 
-func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, notify func(phases.Event)) (_ *SnapshotSaveResult, err error) {
+func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, notify func(workflow.Event)) (_ *SnapshotSaveResult, err error) {
 	names, err := m.Names(ctx)
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, not
 			return nil, err
 		}
 	}
-	if t.Files, err = ClusterFiles(phases.Reporting(ctx, "archive", notify, m.Now), m, n.certDir); err != nil {
+	if t.Files, err = ClusterFiles(workflow.Reporting(ctx, "archive", notify, m.Now), m, n.certDir); err != nil {
 		return nil, err
 	}
 	if in.Keyless {
@@ -115,7 +115,7 @@ func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, not
 	} else if !in.Plain {
 		t.Lock = &sealed.Lock{Passphrase: in.Passphrase, Recipients: in.Recipients}
 	}
-	if err := phases.Run(ctx, snapshot.SavePhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, snapshot.SavePhases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	info, err := m.Host.Stat(ctx, t.File)
@@ -160,7 +160,7 @@ func openNode(ctx context.Context, m *app.Machine, api kube.API) (n node, err er
 		}
 		a := health.LocalEtcd(ctx, m.Host)
 		if a.External == nil {
-			return n, phases.CodeUsage.Fault("this machine has neither a member of etcd nor an API server", nil, "run this on a control plane or on an etcd host")
+			return n, faults.CodeUsage.Fault("this machine has neither a member of etcd nor an API server", nil, "run this on a control plane or on an etcd host")
 		}
 		n.certDir = a.CertDir
 		n.source, n.hangUp, err = m.DialSource(ctx, m.Host, app.Credentials(a.External), a.Endpoints)
@@ -195,12 +195,12 @@ func ClusterFiles(ctx context.Context, m *app.Machine, certDir string) (map[stri
 		return nil, err
 	}
 	if c != nil {
-		extra, err := bundle.ExtraFiles(ctx, m.Host, c)
+		extra, err := certarchive.ExtraFiles(ctx, m.Host, c)
 		if err != nil {
 			return nil, err
 		}
 		paths = append(paths, extra...)
-		l := bundle.NewLayout(c)
+		l := certarchive.NewLayout(c)
 		for _, name := range l.Names() { // also those of an external etcd
 			paths = append(paths, l.Path(name))
 		}
@@ -210,7 +210,7 @@ func ClusterFiles(ctx context.Context, m *app.Machine, certDir string) (map[stri
 		if !nodefiles.Any(ctx, m.Host, dir) {
 			continue
 		}
-		list, err := bundle.Read(ctx, m.Host, dir)
+		list, err := certarchive.Read(ctx, m.Host, dir)
 		if err != nil {
 			return nil, err
 		}
@@ -257,7 +257,7 @@ type SnapshotCopyInput struct {
 }
 
 // SnapshotCopy copies a snapshot. An encrypted one needs no key.
-func SnapshotCopy(ctx context.Context, a *app.App, in SnapshotCopyInput, notify func(phases.Event)) (*SnapshotCopyResult, error) {
+func SnapshotCopy(ctx context.Context, a *app.App, in SnapshotCopyInput, notify func(workflow.Event)) (*SnapshotCopyResult, error) {
 	t := &snapshot.Copy{Host: a.Host, From: in.From, To: in.To}
 	t.Lock = func() (*sealed.Lock, error) {
 		if in.Plain {
@@ -266,7 +266,7 @@ func SnapshotCopy(ctx context.Context, a *app.App, in SnapshotCopyInput, notify 
 		passphrase, recipients, err := in.Lock()
 		return &sealed.Lock{Passphrase: passphrase, Recipients: recipients}, err
 	}
-	err := phases.Run(ctx, []phases.Phase[snapshot.Copy]{snapshot.CopyPhase()}, t, phases.Options{Notify: notify, Now: a.Now})
+	err := workflow.Run(ctx, []workflow.Phase[snapshot.Copy]{snapshot.CopyPhase()}, t, workflow.Options{Notify: notify, Now: a.Now})
 	return &SnapshotCopyResult{t.Stored}, err
 }
 
@@ -283,10 +283,10 @@ type SnapshotRemoveInput struct {
 }
 
 // SnapshotRemove removes snapshots of this node's cluster, never the last good one.
-func SnapshotRemove(ctx context.Context, a *app.App, in SnapshotRemoveInput, notify func(phases.Event)) (_ *SnapshotRemoveResult, err error) {
+func SnapshotRemove(ctx context.Context, a *app.App, in SnapshotRemoveInput, notify func(workflow.Event)) (_ *SnapshotRemoveResult, err error) {
 	if in.Name == "" && in.Keep < 1 {
-		return nil, phases.CodeUsage.Fault("--keep must be at least 1", nil).With(
-			nodeinfo.Here.Run("to remove a single snapshot", "hactl etcd snapshot delete NAME"))
+		return nil, faults.CodeUsage.Fault("--keep must be at least 1", nil).With(
+			faults.Here.Run("to remove a single snapshot", "hactl etcd snapshot delete NAME"))
 	}
 	m := app.NewMachine(a.Ports, false) // an overlay would hold snapshots in memory
 	defer m.Close()
@@ -312,7 +312,7 @@ func SnapshotRemove(ctx context.Context, a *app.App, in SnapshotRemoveInput, not
 		Host: m.Host, Dir: in.Directory, ClusterID: id,
 		Name: in.Name, Node: names[0], Keep: in.Keep, Proven: in.proven, DryRun: in.DryRun, Until: m.Now().Add(autosnapshot.Skew),
 	}
-	if err := phases.Run(ctx, snapshot.RemovalPhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, snapshot.RemovalPhases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	r := &SnapshotRemoveResult{Removed: []string{}, Kept: t.Kept, DryRun: in.DryRun}

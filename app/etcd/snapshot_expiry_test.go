@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // relabel gives a snapshot another first line, and returns its new name.

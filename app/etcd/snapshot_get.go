@@ -7,13 +7,14 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/s3"
-	"github.com/hactl/hactl/phases/shared/recreate"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/recreate"
+	"github.com/hactl/hactl/internal/port/s3"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // SnapshotGetInput is what SnapshotGet needs from its caller.
@@ -27,7 +28,7 @@ type SnapshotGetInput struct {
 }
 
 // SnapshotGet returns objects of a snapshot as YAML. It changes nothing, and takes no lock.
-func SnapshotGet(ctx context.Context, a *app.App, in SnapshotGetInput, notify func(phases.Event)) (*SnapshotGetResult, error) {
+func SnapshotGet(ctx context.Context, a *app.App, in SnapshotGetInput, notify func(workflow.Event)) (*SnapshotGetResult, error) {
 	query, err := recreate.ParseQuery(in.Namespace, in.Kinds)
 	if err != nil {
 		return nil, err
@@ -39,7 +40,7 @@ func SnapshotGet(ctx context.Context, a *app.App, in SnapshotGetInput, notify fu
 		APIServer: func(ctx context.Context) string { return programOf(ctx, m, podProcesses(ctx, m, roster.APIServer)) },
 	}
 	defer t.Close()
-	if err := phases.Run(ctx, snapshot.ExtractionPhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, snapshot.ExtractionPhases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	r := &SnapshotGetResult{Snapshot: t.Name, Time: t.Time, Result: *t.Result}
@@ -71,7 +72,7 @@ func (r *SnapshotGetResult) OfferIfOlder(name string, saved time.Time) {
 }
 
 // Code is 1 if something that was asked for is not printed.
-func (r *SnapshotGetResult) Code() phases.Code { return app.FailedUnless(len(r.Problems) == 0) }
+func (r *SnapshotGetResult) Code() faults.Code { return app.FailedUnless(len(r.Problems) == 0) }
 
 // Document says that the text is for kubectl.
 func (*SnapshotGetResult) Document() {}

@@ -9,14 +9,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/rotateca"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/disk"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/rotateca"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // KeylessEvery is the time between two keyless snapshots, unless the user names another.
@@ -25,7 +26,7 @@ const KeylessEvery = snapshot.KeylessEvery
 // checkKeyless returns a fault if this machine must not save keyless snapshots.
 func checkKeyless(ctx context.Context, m *app.Machine) error {
 	if obstacle := m.KeylessObstacle(ctx); obstacle != "" {
-		return phases.CodeUnsafe.Fault("this host saves no keyless snapshots", errors.New(obstacle),
+		return faults.CodeUnsafe.Fault("this host saves no keyless snapshots", errors.New(obstacle),
 			"encrypt them, for the public key that age-keygen prints: --recipient age1…")
 	}
 	return nil
@@ -55,14 +56,14 @@ func caCertHash(ctx context.Context, files host.Files, certDir string) string {
 type keylessRun struct {
 	app    *app.App
 	m      *app.Machine // without the lock
-	notify func(phases.Event)
+	notify func(workflow.Event)
 	run    *autosnapshot.Run
 
 	retention snapshot.Retention
 }
 
 // newKeylessRun completes a run that has its node and its schedule.
-func newKeylessRun(ctx context.Context, a *app.App, keep int, r *autosnapshot.Run, notify func(phases.Event)) (*keylessRun, error) {
+func newKeylessRun(ctx context.Context, a *app.App, keep int, r *autosnapshot.Run, notify func(workflow.Event)) (*keylessRun, error) {
 	m := app.NewMachine(a.Ports, false)
 	r.Own.Keyless = true
 	r.Own.Keep = keep
@@ -157,7 +158,7 @@ func (k *keylessRun) remove(ctx context.Context, choose func([]snapshot.Stored) 
 	list, err := k.list(ctx)
 	surplus := choose(list)
 	if err == nil && len(surplus) > 0 {
-		err = snapshot.RemoveKeyless(phases.Reporting(ctx, "prune", k.notify, k.m.Now), k.m.Host, list, surplus)
+		err = snapshot.RemoveKeyless(workflow.Reporting(ctx, "prune", k.notify, k.m.Now), k.m.Host, list, surplus)
 	}
 	if err != nil {
 		k.notify(k.m.Warning("old snapshots are not removed: " + textfile.Foreign(err.Error())))

@@ -13,9 +13,9 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/snapshot"
 )
 
 // keylessNode is a control plane with a keyless timer that keeps two snapshots.

@@ -7,10 +7,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/split"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // ownSide is a source without the members of other clusters.
@@ -30,7 +30,7 @@ func (n node) ownSource(ctx context.Context, m *app.Machine) (snapshot.Source, e
 		return nil, err
 	}
 	if flags == nil || n.own == nil {
-		return nil, phases.CodeUsage.Fault("this machine has no member of etcd with data", nil, "leave out --own-member")
+		return nil, faults.CodeUsage.Fault("this machine has no member of etcd with data", nil, "leave out --own-member")
 	}
 	dirs := database.Dirs{Data: cmp.Or(flags("data-dir"), config.DefaultEtcdDir), Log: flags("wal-dir")}
 	stopped := database.Stopped{Dirs: dirs, Owner: *n.own, Name: flags("name")}

@@ -16,12 +16,12 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // answering is the running members: one cluster, or the error of several.
@@ -31,10 +31,10 @@ type answering struct {
 	databases map[string][]byte
 }
 
-func (a answering) Error() string                 { return etcd.ErrClusters.Error() }
-func (a answering) Unwrap() error                 { return etcd.ErrClusters }
-func (a answering) Sides() []etcd.Report          { return a.sides }
-func (a answering) Histories() []nodeinfo.History { return make([]nodeinfo.History, len(a.sides)) }
+func (a answering) Error() string                { return etcd.ErrClusters.Error() }
+func (a answering) Unwrap() error                { return etcd.ErrClusters }
+func (a answering) Sides() []etcd.Report         { return a.sides }
+func (a answering) Histories() []history.History { return make([]history.History, len(a.sides)) }
 
 func (a answering) Health(context.Context) (etcd.Report, error) {
 	switch len(a.sides) {
@@ -169,7 +169,7 @@ func TestSaveOwnMemberRefused(t *testing.T) {
 		"    - --etcd-servers=https://10.0.0.31:2379\n    - --etcd-cafile=/srv/ca.crt\n    - --etcd-certfile=/srv/client.crt\n    - --etcd-keyfile=/srv/client.key\n", 0o600)
 	for name, w := range map[string]*apptest.World{"WithoutData": withoutData, "ExternalEtcd": client} {
 		_, err := saveOwn(w, answering{})
-		if x := app.Explain(err); x.Code != phases.CodeUsage || !strings.Contains(x.What, "no member of etcd with data") {
+		if x := app.Explain(err); x.Code != faults.CodeUsage || !strings.Contains(x.What, "no member of etcd with data") {
 			t.Errorf("%s: %+v", name, x)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hactl/hactl/phases/port/s3"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/port/s3"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // SnapshotSaveResult is the snapshot that was written.

@@ -8,16 +8,17 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/disk"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -49,7 +50,7 @@ type SnapshotScheduleInput struct {
 
 // SnapshotSchedule sets up or removes the timer that saves snapshots on this node. A
 // new schedule begins with a run of its service, so that it is known to work.
-func SnapshotSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(phases.Event)) (*SnapshotScheduleResult, error) {
+func SnapshotSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(workflow.Event)) (*SnapshotScheduleResult, error) {
 	r, err := setSchedule(ctx, a, in, notify)
 	if err != nil || in.Disable || in.DryRun {
 		return r, err
@@ -57,7 +58,7 @@ func SnapshotSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput,
 	return tryService(ctx, a, notify)
 }
 
-func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(phases.Event)) (*SnapshotScheduleResult, error) {
+func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(workflow.Event)) (*SnapshotScheduleResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl etcd snapshot schedule")
 	if err != nil {
 		return nil, err
@@ -72,9 +73,9 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 		Recipients: in.Recipients, PassphraseFile: in.PassphraseFile, Plain: in.Plain, Keyless: in.Keyless,
 		Environ: in.Environ, Metrics: in.Metrics,
 	}
-	list := []phases.Phase[autosnapshot.Setup]{autosnapshot.DeclinePhase()}
+	list := []workflow.Phase[autosnapshot.Setup]{autosnapshot.DeclinePhase()}
 	if !in.Disable {
-		list = []phases.Phase[autosnapshot.Setup]{autosnapshot.EnvironmentPhase(), autosnapshot.InstallPhase()}
+		list = []workflow.Phase[autosnapshot.Setup]{autosnapshot.EnvironmentPhase(), autosnapshot.InstallPhase()}
 		n, err := openDatastore(ctx, m, nil) // only to refuse a machine without one
 		if err != nil {
 			return nil, err
@@ -92,7 +93,7 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 			return nil, err
 		}
 	}
-	if err := phases.Run(ctx, list, s, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, s, workflow.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &SnapshotScheduleResult{Enabled: !in.Disable, DryRun: m.Report()}, nil
@@ -119,7 +120,7 @@ func recordAPI(ctx context.Context, m *app.Machine) kube.API {
 	return m.DialNear(ctx, app.AdminKubeconfigs)
 }
 
-func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(phases.Event)) (*SnapshotScheduleResult, error) {
+func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(workflow.Event)) (*SnapshotScheduleResult, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	names, err := m.Names(ctx)
@@ -149,7 +150,7 @@ func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify
 			return problemOf(verifySnapshot(ctx, a, &snapshot.Rehearsal{File: r.Own.Name, Key: key}, in.Check, warn))
 		}
 	}
-	if err := phases.Run(ctx, autosnapshot.RunPhases(), r, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, autosnapshot.RunPhases(), r, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	result := &SnapshotScheduleResult{Enabled: autosnapshot.Made(ctx, m.Host)}
@@ -169,7 +170,7 @@ func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify
 
 // completeRun gives a run of the user's schedule this node's latest snapshot, and the way to save the next.
 func completeRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, lock sealed.Lock, r *autosnapshot.Run,
-	warn func(phases.Event),
+	warn func(workflow.Event),
 ) error {
 	clock := a.Now().Add(autosnapshot.Skew) // a later snapshot was saved with a wrong one
 	latest, err := snapshot.Latest(ctx, a.Host, in.Directory, r.Node, clock)
@@ -180,7 +181,7 @@ func completeRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, lock
 		// The disk must have space for the new one.
 		old := SnapshotRemoveInput{Directory: in.Directory, Keep: max(in.Keep-1, 1), proven: r.Own.Proven}
 		if _, err := SnapshotRemove(ctx, a, old, warn); err != nil {
-			phases.Warn(ctx, "old snapshots are not removed: "+textfile.Foreign(app.WithoutPhase(err).Error())) // a bucket can forbid it
+			workflow.Warn(ctx, "old snapshots are not removed: "+textfile.Foreign(app.WithoutPhase(err).Error())) // a bucket can forbid it
 		}
 		s, err := SnapshotSave(ctx, a, SnapshotSaveInput{
 			Directory: in.Directory, Passphrase: lock.Passphrase, Recipients: lock.Recipients, Plain: in.Plain, Scheduled: true, Datastore: true,
@@ -220,7 +221,7 @@ type SnapshotScheduleResult struct {
 }
 
 // Code is 1 if the snapshot could not be restored.
-func (r *SnapshotScheduleResult) Code() phases.Code { return app.FailedUnless(r.Problem == "") }
+func (r *SnapshotScheduleResult) Code() faults.Code { return app.FailedUnless(r.Problem == "") }
 
 // Text writes the result for people.
 func (r *SnapshotScheduleResult) Text(w io.Writer) error {

@@ -14,9 +14,9 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // TestEtcdSnapshotSchedule: a run leaves etcd alone if another node has just saved a
@@ -77,7 +77,7 @@ func TestEtcdSnapshotClock(t *testing.T) {
 	for _, ahead := range []time.Duration{0, 1000 * time.Hour} {
 		s := &snapshot.Save{Host: w.Host, Etcd: w.Store("3.7.1"), Head: snapshot.Head{Node: names[0]}, Now: func() time.Time { return p.Now().Add(ahead) }}
 		defer s.Close()
-		if err := phases.Run(t.Context(), snapshot.SavePhases(), s, phases.Options{}); err != nil {
+		if err := workflow.Run(t.Context(), snapshot.SavePhases(), s, workflow.Options{}); err != nil {
 			t.Fatal(err)
 		}
 	}

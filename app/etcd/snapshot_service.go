@@ -6,20 +6,21 @@ import (
 	"errors"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/shared/units"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // tryService runs the timer's service through systemd, and returns what it has done.
-func tryService(ctx context.Context, a *app.App, notify func(phases.Event)) (*SnapshotScheduleResult, error) {
+func tryService(ctx context.Context, a *app.App, notify func(workflow.Event)) (*SnapshotScheduleResult, error) {
 	began := a.Now()
 	failed := a.RunOnServices(ctx, units.TrialPhase(autosnapshot.Service), notify)
 	o, err := autosnapshot.ReadOutcome(ctx, a.Host)
 	if err != nil || o.Ended.Before(began) {
 		if failed == nil {
-			failed = phases.CodeFailed.Fault("the timer is enabled, but "+autosnapshot.Service+" has not run", err,
+			failed = faults.CodeFailed.Fault("the timer is enabled, but "+autosnapshot.Service+" has not run", err,
 				"look for a drop-in that prevents it: systemctl status "+autosnapshot.Service)
 		}
 		return nil, failed
@@ -42,10 +43,10 @@ func tryService(ctx context.Context, a *app.App, notify func(phases.Event)) (*Sn
 
 // SnapshotScheduleRun is one run of the timer: it saves a snapshot if no control plane
 // has done so in this period.
-func SnapshotScheduleRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(phases.Event)) (*SnapshotScheduleResult, error) {
+func SnapshotScheduleRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(workflow.Event)) (*SnapshotScheduleResult, error) {
 	var o autosnapshot.Outcome
-	r, err := saveIfDue(ctx, a, in, func(e phases.Event) {
-		if e.Kind == phases.Warning {
+	r, err := saveIfDue(ctx, a, in, func(e workflow.Event) {
+		if e.Kind == workflow.Warning {
 			o.Warnings = append(o.Warnings, e.Reason)
 		}
 		notify(e)
@@ -58,13 +59,13 @@ func SnapshotScheduleRun(ctx context.Context, a *app.App, in SnapshotScheduleInp
 		o.Saved, o.Verified, o.Problem = r.Saved, r.Verified, r.Problem
 	} else {
 		x := app.Explain(err)
-		o.Failure, o.Code = &phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix}, x.Code
+		o.Failure, o.Code = &faults.Finding{What: x.What, Why: x.Why, Fix: x.Fix}, x.Code
 	}
 	unrecorded := a.RunOnServices(ctx, o.Phase(), app.OnlyWarnings(notify))
 	return r, cmp.Or(err, unrecorded, writeMetrics(context.WithoutCancel(ctx), a, in, o, notify))
 }
 
-func writeMetrics(ctx context.Context, a *app.App, in SnapshotScheduleInput, o autosnapshot.Outcome, notify func(phases.Event)) error {
+func writeMetrics(ctx context.Context, a *app.App, in SnapshotScheduleInput, o autosnapshot.Outcome, notify func(workflow.Event)) error {
 	if in.Metrics == "" {
 		return nil
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
 )
 
 // readOnly is a sandbox that does not let the service write to /backup.

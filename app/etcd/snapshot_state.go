@@ -8,11 +8,11 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/defaults/unasked"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/autosnapshot"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/unasked"
 )
 
 // SnapshotState returns the latest snapshot of the cluster, nil if none is scheduled. Where the user has a schedule

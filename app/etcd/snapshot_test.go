@@ -14,11 +14,11 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/migration"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/datastore/migration"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // TestEtcdSnapshotNode: a snapshot has the files of each kind of machine, and the right
@@ -96,7 +96,7 @@ func TestEtcdSnapshotNode(t *testing.T) {
 		})
 	}
 	worker := apptest.NewWorld(t)
-	if _, err := SnapshotSave(t.Context(), &app.App{Ports: worker.Ports()}, SnapshotSaveInput{Plain: true}, apptest.Silent); app.Explain(err).Code != phases.CodeUsage {
+	if _, err := SnapshotSave(t.Context(), &app.App{Ports: worker.Ports()}, SnapshotSaveInput{Plain: true}, apptest.Silent); app.Explain(err).Code != faults.CodeUsage {
 		t.Errorf("on a worker: %v", err)
 	}
 }

@@ -8,11 +8,12 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // RestoreCheck returns why a recovery would refuse a snapshot; see recover.Check.
@@ -28,39 +29,39 @@ type SnapshotVerifyInput struct {
 }
 
 // SnapshotVerify rehearses a restore of an archive in a temporary directory, with the checks of a recovery.
-func SnapshotVerify(ctx context.Context, a *app.App, in SnapshotVerifyInput, notify func(phases.Event)) (*SnapshotVerifyResult, error) {
+func SnapshotVerify(ctx context.Context, a *app.App, in SnapshotVerifyInput, notify func(workflow.Event)) (*SnapshotVerifyResult, error) {
 	t := &snapshot.Rehearsal{File: in.File, Key: sealed.Key{Passphrase: in.Passphrase, Identities: in.Identities}}
 	return verifySnapshot(ctx, a, t, in.Check, notify)
 }
 
 // verifySnapshot completes a rehearsal that has its file and key, and runs it.
-func verifySnapshot(ctx context.Context, a *app.App, t *snapshot.Rehearsal, check RestoreCheck, notify func(phases.Event)) (_ *SnapshotVerifyResult, err error) {
+func verifySnapshot(ctx context.Context, a *app.App, t *snapshot.Rehearsal, check RestoreCheck, notify func(workflow.Event)) (_ *SnapshotVerifyResult, err error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	t.Host, t.Program, t.Now = m.Host, etcdProgram(ctx, m), m.Now
 	if check != nil {
-		t.Check = func(ctx context.Context, c *snapshot.Content) *phases.Finding {
+		t.Check = func(ctx context.Context, c *snapshot.Content) *faults.Finding {
 			err := check(ctx, a, c)
 			if err == nil {
 				return nil
 			}
 			x := app.Explain(err)
-			return &phases.Finding{What: "hactl recover would refuse it: " + x.What, Why: x.Why, Fix: x.Fix}
+			return &faults.Finding{What: "hactl recover would refuse it: " + x.What, Why: x.Why, Fix: x.Fix}
 		}
 	}
 	if t.Program == "" && !nodefiles.Any(ctx, m.Host, nodefiles.KineSettings) { // a restore into SQL starts no etcd
-		return nil, phases.CodeUsage.Fault("this machine has no etcd to restore the snapshot with", nil,
+		return nil, faults.CodeUsage.Fault("this machine has no etcd to restore the snapshot with", nil,
 			"run this on a control plane or an etcd host whose member is running, or install etcd where only root can change it",
 			"verify the file without a restore: hactl etcd snapshot inspect "+t.File)
 	}
 	began := m.Now()
 	defer func() { err = errors.Join(err, t.Close()) }()
-	if err := phases.Run(ctx, snapshot.RehearsalPhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, snapshot.RehearsalPhases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &SnapshotVerifyResult{
 		Stored: t.Stored, Objects: t.Objects, Decrypted: t.Encrypted, External: t.External, KeysElsewhere: t.KeysElsewhere,
-		Problems: append([]phases.Finding{}, t.Findings...), Seconds: m.Now().Sub(began).Seconds(),
+		Problems: append([]faults.Finding{}, t.Findings...), Seconds: m.Now().Sub(began).Seconds(),
 	}, nil
 }
 
@@ -75,12 +76,12 @@ type SnapshotVerifyResult struct {
 	// KeysElsewhere counts the encrypted objects in the snapshot of an etcd host, which has no keys for them.
 	KeysElsewhere int `json:"objectsWithKeysElsewhere,omitempty"`
 	// Problems are why a restore would not bring back the whole cluster.
-	Problems []phases.Finding `json:"problems"`
+	Problems []faults.Finding `json:"problems"`
 	Seconds  float64          `json:"seconds"`
 }
 
 // Code is 1 if there are problems.
-func (r *SnapshotVerifyResult) Code() phases.Code { return app.FailedUnless(len(r.Problems) == 0) }
+func (r *SnapshotVerifyResult) Code() faults.Code { return app.FailedUnless(len(r.Problems) == 0) }
 
 // Text writes the result for people.
 func (r *SnapshotVerifyResult) Text(w io.Writer) error {

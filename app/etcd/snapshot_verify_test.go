@@ -7,8 +7,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/cri"
 )
 
 // TestEtcdProgram: a restore is rehearsed with the etcd that runs here, else with the one
@@ -26,11 +26,11 @@ func TestEtcdProgram(t *testing.T) {
 		_, err := SnapshotVerify(t.Context(), &app.App{Ports: p}, SnapshotVerifyInput{File: "/missing"}, apptest.Silent)
 		return err
 	}
-	if x := app.Explain(verify()); x.Code != phases.CodeUsage || x.What != "this machine has no etcd to restore the snapshot with" {
+	if x := app.Explain(verify()); x.Code != faults.CodeUsage || x.What != "this machine has no etcd to restore the snapshot with" {
 		t.Errorf("without etcd: %+v", x)
 	}
 	w.File("/usr/bin/etcd", "", 0o755)
-	if x := app.Explain(verify()); x.Code != phases.CodeUsage || x.What != "/missing does not exist" {
+	if x := app.Explain(verify()); x.Code != faults.CodeUsage || x.What != "/missing does not exist" {
 		t.Errorf("without the file: %+v", x)
 	}
 	expect := func(when, want string) {

@@ -9,14 +9,15 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/download"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/download"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
+	"github.com/hactl/hactl/phases/machine/prepare"
 )
 
 // UpgradeInput is what Upgrade needs from its caller.
@@ -32,10 +33,10 @@ type UpgradeInput struct {
 
 // Upgrade takes the member of this etcd host one step towards a version. Title gets the title of the
 // run, notify its events.
-func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string), notify func(phases.Event)) (*UpgradeResult, error) {
+func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string), notify func(workflow.Event)) (*UpgradeResult, error) {
 	_, tag, err := release.ParseEtcd(in.Version)
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("hactl does not install this version", err, "name another one")
+		return nil, faults.CodeUsage.Fault("hactl does not install this version", err, "name another one")
 	}
 	fallback, err := in.fallbackTag()
 	if err != nil {
@@ -67,12 +68,12 @@ func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string
 	}
 	if !in.NoSnapshot {
 		u.Save = func(ctx context.Context, file string) error {
-			_, err := saveSnapshot(ctx, m, SnapshotSaveInput{File: file, Plain: true}, func(phases.Event) {})
+			_, err := saveSnapshot(ctx, m, SnapshotSaveInput{File: file, Plain: true}, func(workflow.Event) {})
 			return app.WithoutPhase(err)
 		}
 	}
 	title("upgrade of etcd member " + t.Name)
-	if err := phases.Run(ctx, etcdhost.UpgradePhases(), u, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, etcdhost.UpgradePhases(), u, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	r := &UpgradeResult{Member: t.Name, From: bare(u.From), To: bare(u.To), Goal: bare(u.Goal), Snapshot: u.Snapshot, DryRun: in.DryRun}
@@ -91,7 +92,7 @@ func (in UpgradeInput) fallbackTag() (string, error) {
 	}
 	_, tag, err := release.ParseEtcd(in.Fallback)
 	if err != nil || release.MinorsApart(tag, in.Version) > 0 || !release.Older(tag, in.Version) {
-		return "", phases.CodeUsage.Fault("--fallback is not an earlier patch release of "+in.Version, err,
+		return "", faults.CodeUsage.Fault("--fallback is not an earlier patch release of "+in.Version, err,
 			"name one, or leave the flag out")
 	}
 	return tag, nil
@@ -110,7 +111,7 @@ func installedMember(ctx context.Context, m *app.Machine) (*etcdhost.Task, error
 		return nil, err
 	}
 	if kind, err := (&etcdhost.Task{Host: m.Host}).Installed(ctx); err != nil || kind == "" || flags == nil {
-		return nil, phases.CodeUsage.Fault("this host runs no etcd that hactl etcd init or join set up", err,
+		return nil, faults.CodeUsage.Fault("this host runs no etcd that hactl etcd init or join set up", err,
 			"run this on an etcd host", "on a control plane with stacked etcd: hactl upgrade etcd")
 	}
 	address, _ := netip.ParseAddr(etcd.HostOf(flags("initial-advertise-peer-urls"))) // otherwise that of the default route

@@ -10,47 +10,48 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/etcdmaintenance"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/upkeep"
 )
 
 // UpkeepInput is what the upkeep of etcd needs from its caller.
 type UpkeepInput struct {
 	HostInput
-	upkeep.Choices
+	etcdmaintenance.Choices
 }
 
 // DefragPhases is etcd defrag, and etcd alarm disarm, from top to bottom.
-func DefragPhases() []phases.Phase[upkeep.Task] { return upkeep.DefragPhases() }
+func DefragPhases() []workflow.Phase[etcdmaintenance.Task] { return etcdmaintenance.DefragPhases() }
 
 // Defrag makes the databases of all members of this machine's etcd as small as their
 // data allows. Title gets the title of the run, notify its events.
-func Defrag(ctx context.Context, a *app.App, in UpkeepInput, title func(string), notify func(phases.Event)) (*upkeep.Result, error) {
-	return maintain(ctx, a, "defrag", upkeep.DefragPhases(), in, title, notify)
+func Defrag(ctx context.Context, a *app.App, in UpkeepInput, title func(string), notify func(workflow.Event)) (*etcdmaintenance.Result, error) {
+	return maintain(ctx, a, "defrag", etcdmaintenance.DefragPhases(), in, title, notify)
 }
 
 // Disarm makes a full etcd accept writes again; one that is not full stays as it is.
 // See Defrag.
-func Disarm(ctx context.Context, a *app.App, in UpkeepInput, title func(string), notify func(phases.Event)) (*upkeep.Result, error) {
+func Disarm(ctx context.Context, a *app.App, in UpkeepInput, title func(string), notify func(workflow.Event)) (*etcdmaintenance.Result, error) {
 	in.Repair = true
-	return maintain(ctx, a, "alarm disarm", upkeep.DefragPhases(), in, title, notify)
+	return maintain(ctx, a, "alarm disarm", etcdmaintenance.DefragPhases(), in, title, notify)
 }
 
 // Compact discards the superseded revisions of this machine's etcd. See Defrag.
-func Compact(ctx context.Context, a *app.App, in UpkeepInput, title func(string), notify func(phases.Event)) (*upkeep.Result, error) {
-	return maintain(ctx, a, "compact", upkeep.CompactPhases(), in, title, notify)
+func Compact(ctx context.Context, a *app.App, in UpkeepInput, title func(string), notify func(workflow.Event)) (*etcdmaintenance.Result, error) {
+	return maintain(ctx, a, "compact", etcdmaintenance.CompactPhases(), in, title, notify)
 }
 
 // MoveLeader makes another member the leader of this machine's etcd. See Defrag.
-func MoveLeader(ctx context.Context, a *app.App, in UpkeepInput, title func(string), notify func(phases.Event)) (*upkeep.Result, error) {
-	return maintain(ctx, a, "member move-leader", upkeep.LeaderPhases(), in, title, notify)
+func MoveLeader(ctx context.Context, a *app.App, in UpkeepInput, title func(string), notify func(workflow.Event)) (*etcdmaintenance.Result, error) {
+	return maintain(ctx, a, "member move-leader", etcdmaintenance.LeaderPhases(), in, title, notify)
 }
 
-func maintain(ctx context.Context, a *app.App, verb string, list []phases.Phase[upkeep.Task], in UpkeepInput, title func(string), notify func(phases.Event)) (_ *upkeep.Result, err error) {
+func maintain(ctx context.Context, a *app.App, verb string, list []workflow.Phase[etcdmaintenance.Task], in UpkeepInput, title func(string), notify func(workflow.Event)) (_ *etcdmaintenance.Result, err error) {
 	h, err := openHoster(ctx, a.Ports, in.HostInput)
 	if err != nil {
 		return nil, err
@@ -68,13 +69,13 @@ func maintain(ctx context.Context, a *app.App, verb string, list []phases.Phase[
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, hangUp()) }()
-	t := &upkeep.Task{Etcd: cluster, Data: access.Data, Limit: h.memberTask().Timeouts.Etcd, Choices: in.Choices}
+	t := &etcdmaintenance.Task{Etcd: cluster, Data: access.Data, Limit: h.memberTask().Timeouts.Etcd, Choices: in.Choices}
 	t.Host, t.DataDir = h.Host, access.DataDir
 	if stacked && !in.DryRun {
 		t.Turn = h.turn
 	}
 	title("etcd " + verb)
-	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: h.Now}); err != nil {
+	if err := workflow.Run(ctx, list, t, workflow.Options{Notify: notify, Now: h.Now}); err != nil {
 		return nil, err
 	}
 	return t.Result(ctx, in.DryRun), nil
@@ -116,7 +117,7 @@ func (h *Hoster) access(ctx context.Context) (a health.EtcdAccess, stacked bool,
 	}
 	a = health.LocalEtcd(ctx, h.Host)
 	if len(a.Endpoints) == 0 {
-		return a, false, phases.CodeUsage.Fault("this machine has neither an etcd member nor an API server", nil,
+		return a, false, faults.CodeUsage.Fault("this machine has neither an etcd member nor an API server", nil,
 			"run this on a control plane, or on a host that hactl etcd init or join set up")
 	}
 	if a.External != nil {
@@ -131,7 +132,7 @@ func (h *Hoster) access(ctx context.Context) (a health.EtcdAccess, stacked bool,
 func Members(ctx context.Context, a *app.App, in HostInput) (*MembersResult, error) {
 	s, err := Status(ctx, a, in)
 	if err == nil && s.Error != "" {
-		err = phases.CodeFailed.Fault("cannot read the members of etcd", errors.New(s.Error), "see what is wrong: hactl etcd status")
+		err = faults.CodeFailed.Fault("cannot read the members of etcd", errors.New(s.Error), "see what is wrong: hactl etcd status")
 	}
 	if err != nil {
 		return nil, err

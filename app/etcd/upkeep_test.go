@@ -16,9 +16,10 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/upkeep"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/etcdmaintenance"
 )
 
 // size is that of the database of cp-1 or etcd-1.
@@ -35,7 +36,7 @@ func size(t *testing.T, cluster *etcdtest.Memory) int64 {
 func repaired(t *testing.T, p app.Ports, cluster *etcdtest.Memory) {
 	t.Helper()
 	cluster.Write(etcdtest.Quota)
-	a, silent := &app.App{Ports: p}, func(phases.Event) {}
+	a, silent := &app.App{Ports: p}, func(workflow.Event) {}
 	for _, dry := range []bool{true, false} {
 		in := UpkeepInput{HostInput: HostInput{DryRun: dry}}
 		r, err := Disarm(t.Context(), a, in, func(string) {}, silent)
@@ -57,7 +58,7 @@ func TestUpkeepStacked(t *testing.T) {
 	apptest.ThreeNodes(t, func(t *testing.T, w *apptest.Trio) {
 		repaired(t, w.Ports(), w.Etcd)
 		a := &app.App{Ports: w.Ports()}
-		r, err := MoveLeader(t.Context(), a, UpkeepInput{Choices: upkeep.Choices{Leader: "cp-3"}}, func(string) {}, func(phases.Event) {})
+		r, err := MoveLeader(t.Context(), a, UpkeepInput{Choices: etcdmaintenance.Choices{Leader: "cp-3"}}, func(string) {}, func(workflow.Event) {})
 		if err != nil || r.Leader != "cp-3" {
 			t.Errorf("%+v, %v", r, err)
 		}
@@ -71,8 +72,8 @@ func TestUpkeepStacked(t *testing.T) {
 			t.Errorf("%+v, %v", s, err)
 		}
 		before := size(t, w.Etcd)
-		_, err = Defrag(t.Context(), a, UpkeepInput{Choices: upkeep.Choices{Force: true}}, func(string) {}, func(phases.Event) {})
-		if x := app.Explain(err); x.Code != phases.CodeUnsafe ||
+		_, err = Defrag(t.Context(), a, UpkeepInput{Choices: etcdmaintenance.Choices{Force: true}}, func(string) {}, func(workflow.Event) {})
+		if x := app.Explain(err); x.Code != faults.CodeUnsafe ||
 			!strings.Contains(strings.Join(x.Fix.Texts(), "\n"), "--allow-outage") || size(t, w.Etcd) != before {
 			t.Errorf("with a dead member: %+v", x)
 		}
@@ -89,7 +90,7 @@ func TestMemberNeedsNoDefaultRoute(t *testing.T) {
 			t.Errorf("%+v, %v", list, err)
 		}
 		_, err := Members(t.Context(), withoutRoute(apptest.NewWorld(t).Ports()), HostInput{})
-		if x := app.Explain(err); x.Code != phases.CodeUsage || !strings.HasSuffix(x.Fix.Texts()[0], ": --advertise-address") {
+		if x := app.Explain(err); x.Code != faults.CodeUsage || !strings.HasSuffix(x.Fix.Texts()[0], ": --advertise-address") {
 			t.Errorf("without a member: %+v", x)
 		}
 	})
@@ -130,14 +131,14 @@ func TestUpkeepExternal(t *testing.T) {
 }
 
 func TestUpkeepWithoutEtcd(t *testing.T) {
-	_, err := Defrag(t.Context(), &app.App{Ports: apptest.NewWorld(t).Ports()}, UpkeepInput{}, func(string) {}, func(phases.Event) {})
-	if x := app.Explain(err); x.Code != phases.CodeUsage || len(x.Fix) == 0 {
+	_, err := Defrag(t.Context(), &app.App{Ports: apptest.NewWorld(t).Ports()}, UpkeepInput{}, func(string) {}, func(workflow.Event) {})
+	if x := app.Explain(err); x.Code != faults.CodeUsage || len(x.Fix) == 0 {
 		t.Errorf("%+v", x)
 	}
 }
 
 func TestUpkeepText(t *testing.T) {
-	r := upkeep.Result{Repaired: true, Leader: "cp-2", Members: []upkeep.Sizes{
+	r := etcdmaintenance.Result{Repaired: true, Leader: "cp-2", Members: []etcdmaintenance.Sizes{
 		{Name: "cp-1", SizeBefore: 58.1e6, Size: 12e6, InUseBefore: 40e6, InUse: 11.8e6},
 		{Name: "cp-2", SizeBefore: 12e6, Size: 12e6, InUseBefore: 11.8e6, InUse: 11.8e6},
 	}}

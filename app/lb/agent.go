@@ -10,15 +10,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/jobstatus"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/listeners"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/jobstatus"
+	"github.com/hactl/hactl/internal/machine/listeners"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
 )
 
 // AgentInput is what Agent needs from its caller.
@@ -33,7 +33,7 @@ type AgentInput struct {
 
 // Agent installs or removes the local balancer of this node. The kubelet restarts; if it
 // does not reach the cluster then, everything is as before.
-func Agent(ctx context.Context, a *app.App, in AgentInput, notify func(phases.Event)) (*AgentResult, error) {
+func Agent(ctx context.Context, a *app.App, in AgentInput, notify func(workflow.Event)) (*AgentResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl lb agent")
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func Agent(ctx context.Context, a *app.App, in AgentInput, notify func(phases.Ev
 			return nil, err
 		}
 	}
-	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	if r := m.Report(); r != nil {
@@ -77,12 +77,12 @@ func balancerNeeded(ctx context.Context, m *app.Machine) error {
 	if publish.FetchOwn(ctx, m.API, wait.Busy, &cluster) != nil || cluster.APIBalancer != config.LocalBalancer {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("kube-proxy uses the local balancer of this node",
+	return faults.CodeUnsafe.Fault("kube-proxy uses the local balancer of this node",
 		errors.New("the cluster has apiBalancer: local, so Services would no longer change here")).With(
-		nodeinfo.AnyControlPlane.Run("to change that for all nodes, on a control plane, with "+
+		faults.AnyControlPlane.Run("to change that for all nodes, on a control plane, with "+
 			"apiBalancer: endpoint in the document HighAvailability",
 			"hactl apply --config FILE"),
-		nodeinfo.Here.Run("to remove this node from the cluster", "hactl reset"))
+		faults.Here.Run("to remove this node from the cluster", "hactl reset"))
 }
 
 // AgentStatus returns the state of the local balancer of this node.
@@ -100,7 +100,7 @@ type AgentResult struct {
 }
 
 // Code is 1 if the kubelet cannot reach the cluster through the local balancer.
-func (r *AgentResult) Code() phases.Code { return app.FailedUnless(r.DryRun != nil || r.Healthy()) }
+func (r *AgentResult) Code() faults.Code { return app.FailedUnless(r.DryRun != nil || r.Healthy()) }
 
 // Text writes the state for people.
 func (r *AgentResult) Text(w io.Writer) error {
@@ -115,21 +115,21 @@ func (r *AgentResult) Text(w io.Writer) error {
 
 // AgentRun is the local balancer. It forwards connections until ctx ends. Prefer says that
 // the endpoint is this node's own API server.
-func AgentRun(ctx context.Context, a *app.App, port uint16, endpoint string, prefer bool, notify func(phases.Event)) (*SyncResult, error) {
+func AgentRun(ctx context.Context, a *app.App, port uint16, endpoint string, prefer bool, notify func(workflow.Event)) (*SyncResult, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	port = cmp.Or(port, config.DefaultBindPort)
 	l, err := m.Serve(localbalancer.Address(port))
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, phases.CodeFailed.Fault(fmt.Sprintf("port %d is in use", port), err, listeners.HowToFind(int(port)))
+		return nil, faults.CodeFailed.Fault(fmt.Sprintf("port %d is in use", port), err, listeners.HowToFind(int(port)))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
 	agent := &localbalancer.Agent{
 		Files: m.Host, Registration: endpoint, Prefer: prefer, API: m.AsKubelet, Now: m.Now,
-		Report: func(kind phases.Kind, text string) {
-			notify(phases.Event{Phase: "agent", Title: "balance between the API servers", Kind: kind, At: a.Now(), Reason: text})
+		Report: func(kind workflow.Kind, text string) {
+			notify(workflow.Event{Phase: "agent", Title: "balance between the API servers", Kind: kind, At: a.Now(), Reason: text})
 		},
 	}
 	return &SyncResult{}, agent.Run(jobstatus.Track(ctx, m.Host, localbalancer.Unit, m.Now), l)

@@ -10,8 +10,9 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/localbalancer"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
 )
 
 // TestBalancerNeeded: where kube-proxy uses the local balancer of a worker, that can be neither
@@ -28,8 +29,8 @@ func TestBalancerNeeded(t *testing.T) {
 				w.File(localbalancer.ListFile, `{"servers":[{"address":"10.0.0.11:6443"}]}`, 0o644)
 				p := apptest.Busy(w.Ports())
 				p.Listen = func(string) error { return nil }
-				_, err := Agent(t.Context(), &app.App{Ports: p}, in, func(phases.Event) {})
-				if x := app.Explain(err); err == nil || x.Code != phases.CodeUnsafe || !strings.Contains(x.What, "kube-proxy uses the local balancer") {
+				_, err := Agent(t.Context(), &app.App{Ports: p}, in, func(workflow.Event) {})
+				if x := app.Explain(err); err == nil || x.Code != faults.CodeUnsafe || !strings.Contains(x.What, "kube-proxy uses the local balancer") {
 					t.Errorf("%+v", x)
 				}
 			})

@@ -9,11 +9,12 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/endpoint"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/lb/lbcheck"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
 )
 
 // CheckInput is what Check needs from its caller.
@@ -36,20 +37,20 @@ type CheckInput struct {
 // Check asks an address as clients of the API do, and reports what is wrong
 // with what is behind it. It changes nothing. What it finds is in the report;
 // errors are of the input.
-func Check(ctx context.Context, a *app.App, in CheckInput, notify func(phases.Event)) (*endpoint.Report, error) {
+func Check(ctx context.Context, a *app.App, in CheckInput, notify func(workflow.Event)) (*lbcheck.Report, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
-	i, err := Inspection(ctx, m, in, func(kind phases.Kind, text string) {
-		notify(phases.Event{Phase: "check", Kind: kind, At: a.Now(), Reason: text})
+	i, err := Inspection(ctx, m, in, func(kind workflow.Kind, text string) {
+		notify(workflow.Event{Phase: "check", Kind: kind, At: a.Now(), Reason: text})
 	})
 	if err != nil {
 		return nil, err
 	}
-	r, err := endpoint.Inspect(ctx, *i)
+	r, err := lbcheck.Inspect(ctx, *i)
 	if err != nil {
 		return nil, err
 	}
-	hasAnswered := slices.ContainsFunc(r.Backends, func(b endpoint.Backend) bool { return b.Connections > 0 })
+	hasAnswered := slices.ContainsFunc(r.Backends, func(b lbcheck.Backend) bool { return b.Connections > 0 })
 	if hasAnswered && len(r.NotTried) == 0 && !servesHere(ctx, m, r.Addresses) {
 		r.NotTried = []string{"idle timeouts at " + r.Address + ", which is not known to be this host's balancer; to read them, run this there"}
 	}
@@ -67,18 +68,18 @@ func servesHere(ctx context.Context, m *app.Machine, addresses []string) bool {
 }
 
 // Inspection collects what is known of the cluster and of the balancer.
-func Inspection(ctx context.Context, m *app.Machine, in CheckInput, tell func(phases.Kind, string)) (*endpoint.Inspection, error) {
+func Inspection(ctx context.Context, m *app.Machine, in CheckInput, tell func(workflow.Kind, string)) (*lbcheck.Inspection, error) {
 	address, err := config.ParseHostPort(in.Address)
 	if err != nil {
-		return nil, phases.CodeUsage.Fault(err.Error(), nil, "write the address as lb.example.com:6443")
+		return nil, faults.CodeUsage.Fault(err.Error(), nil, "write the address as lb.example.com:6443")
 	}
 	if address.Port == 0 {
 		address.Port = config.DefaultBindPort
 	}
-	i := &endpoint.Inspection{
+	i := &lbcheck.Inspection{
 		Address: address, Failover: in.Failover, Files: m.Host, Dial: m.DialTCP, Resolve: m.Resolve, Now: m.Now,
 		CAHashes: in.CAHashes, Virtual: loadbalancer.HoldsVirtual(ctx, m.Host, address.Host),
-		Report: func(text string) { tell(phases.Progress, text) },
+		Report: func(text string) { tell(workflow.Progress, text) },
 	}
 	balancers, err := loadbalancer.Addresses(in.Balancers)
 	if err != nil {
@@ -89,7 +90,7 @@ func Inspection(ctx context.Context, m *app.Machine, in CheckInput, tell func(ph
 	}
 	kubeconfig := cmp.Or(in.Kubeconfig, nodefiles.Conf("admin.conf"))
 	if len(i.CAHashes) == 0 {
-		if i.CAs, err = endpoint.Authorities(ctx, m.Host, in.CAFile, kubeconfig); err != nil {
+		if i.CAs, err = lbcheck.Authorities(ctx, m.Host, in.CAFile, kubeconfig); err != nil {
 			return nil, err
 		}
 	}
@@ -97,6 +98,6 @@ func Inspection(ctx context.Context, m *app.Machine, in CheckInput, tell func(ph
 	if in.Kubeconfig != "" || nodefiles.Any(ctx, m.Host, kubeconfig) {
 		api = m.DialAPI(m.Host, "", []string{kubeconfig})
 	}
-	i.Servers, err = loadbalancer.Find(ctx, m.Host, in.Servers, api, func(text string) { tell(phases.Warning, text) })
+	i.Servers, err = loadbalancer.Find(ctx, m.Host, in.Servers, api, func(text string) { tell(workflow.Warning, text) })
 	return i, err
 }

@@ -9,15 +9,16 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/jobstatus"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/jobstatus"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/report"
-	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // Programs are the programs that hactl can set up on a load balancer host.
@@ -45,18 +46,18 @@ type installing struct {
 }
 
 // InstallPhases is lb install, from top to bottom.
-func InstallPhases() []phases.Phase[installing] {
-	var list []phases.Phase[installing]
+func InstallPhases() []workflow.Phase[installing] {
+	var list []workflow.Phase[installing]
 	for _, p := range loadbalancer.Phases() {
-		list = append(list, phases.Lift(p, func(s *installing) *loadbalancer.Task { return &s.task }))
+		list = append(list, workflow.Lift(p, func(s *installing) *loadbalancer.Task { return &s.task }))
 	}
-	return append(list, phases.Lift(loadbalancer.SyncPhase(), func(s *installing) *loadbalancer.Unit { return &s.unit }))
+	return append(list, workflow.Lift(loadbalancer.SyncPhase(), func(s *installing) *loadbalancer.Unit { return &s.unit }))
 }
 
 // Install sets up a load balancer on this host. It may run again; a failure
 // restores what was there before. Title gets the title of the run, notify its
 // events.
-func Install(ctx context.Context, a *app.App, in InstallInput, title func(string), notify func(phases.Event)) (*InstallResult, error) {
+func Install(ctx context.Context, a *app.App, in InstallInput, title func(string), notify func(workflow.Event)) (*InstallResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl lb install")
 	if err != nil {
 		return nil, err
@@ -77,7 +78,7 @@ func Install(ctx context.Context, a *app.App, in InstallInput, title func(string
 		return nil, err
 	}
 	title(fmt.Sprintf("%s at %s", b.Program, b.Where()))
-	if err := s.run(ctx, b, phases.Options{Notify: notify, Now: b.Now}, in.Skip); err != nil {
+	if err := s.run(ctx, b, workflow.Options{Notify: notify, Now: b.Now}, in.Skip); err != nil {
 		return nil, err
 	}
 	reportWarnings(b, notify)
@@ -87,13 +88,13 @@ func Install(ctx context.Context, a *app.App, in InstallInput, title func(string
 	}, nil
 }
 
-func (s *installing) run(ctx context.Context, b *loadbalancer.Balancer, o phases.Options, skip []string) error {
+func (s *installing) run(ctx context.Context, b *loadbalancer.Balancer, o workflow.Options, skip []string) error {
 	list := InstallPhases()
 	var err error
-	if o.Skip, err = phases.Resolve(list, skip); err != nil {
+	if o.Skip, err = workflow.Resolve(list, skip); err != nil {
 		return err
 	}
-	return phases.Run(ctx, list, s, o)
+	return workflow.Run(ctx, list, s, o)
 }
 
 func newInstalling(b *loadbalancer.Balancer, in InstallInput) (*installing, error) {
@@ -107,9 +108,9 @@ func newInstalling(b *loadbalancer.Balancer, in InstallInput) (*installing, erro
 	}
 	switch {
 	case !b.Program.Balances():
-		return nil, phases.CodeUsage.Fault("--sync has no effect with keepalived, which has no list of control planes", nil, "use it with haproxy or nginx")
+		return nil, faults.CodeUsage.Fault("--sync has no effect with keepalived, which has no list of control planes", nil, "use it with haproxy or nginx")
 	case in.Kubeconfig == "":
-		return nil, phases.CodeUsage.Fault("--sync needs a way to ask the cluster", nil, "make a kubeconfig that may read this one object, and give it with --kubeconfig; see: hactl help load-balancer.md")
+		return nil, faults.CodeUsage.Fault("--sync needs a way to ask the cluster", nil, "make a kubeconfig that may read this one object, and give it with --kubeconfig; see: hactl help load-balancer.md")
 	}
 	s.unit, err = b.SyncUnit()
 	return s, err
@@ -122,7 +123,7 @@ func reinstall(ctx context.Context, b *loadbalancer.Balancer) error {
 		return err
 	}
 	s := &installing{task: t}
-	return s.run(ctx, b, phases.Options{Now: b.Now}, nil)
+	return s.run(ctx, b, workflow.Options{Now: b.Now}, nil)
 }
 
 // InstallResult is what a load balancer host has now.
@@ -192,10 +193,10 @@ func (r *SyncResult) Text(w io.Writer) error {
 // Sync gives the load balancer on this host the cluster's API servers: once,
 // or until ctx ends. A cluster that does not answer, or that lists no API
 // server, changes nothing.
-func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(phases.Event)) (*SyncResult, error) {
+func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(workflow.Event)) (*SyncResult, error) {
 	program := loadbalancer.Program(in.Program)
 	if in.Kubeconfig == "" {
-		return nil, phases.CodeUsage.Fault("lb sync needs a way to ask the cluster", nil, "name a kubeconfig: --kubeconfig")
+		return nil, faults.CodeUsage.Fault("lb sync needs a way to ask the cluster", nil, "name a kubeconfig: --kubeconfig")
 	}
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
@@ -207,8 +208,8 @@ func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(phases.Even
 		Current: func(ctx context.Context) ([]lbfiles.Server, error) {
 			list, origin, err := loadbalancer.Installed(ctx, m.Host, program)
 			if err == nil && origin != lbfiles.Own {
-				err = phases.CodeUnsafe.Fault(program.File()+" is not as hactl wrote it, so its list is left alone", nil).With(
-					nodeinfo.Here.Run("let hactl write it", "hactl lb install "+in.Program+" --force").Then("which keeps a copy"))
+				err = faults.CodeUnsafe.Fault(program.File()+" is not as hactl wrote it, so its list is left alone", nil).With(
+					faults.Here.Run("let hactl write it", "hactl lb install "+in.Program+" --force").Then("which keeps a copy"))
 			}
 			return list, err
 		},
@@ -219,8 +220,8 @@ func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(phases.Even
 		Apply: func(ctx context.Context, servers []lbfiles.Server) error {
 			return apply(ctx, a.Ports, in.Input, servers)
 		},
-		Report: func(kind phases.Kind, text string) {
-			notify(phases.Event{Phase: "sync", Title: "follow the control planes", Kind: kind, At: a.Now(), Reason: text})
+		Report: func(kind workflow.Kind, text string) {
+			notify(workflow.Event{Phase: "sync", Title: "follow the control planes", Kind: kind, At: a.Now(), Reason: text})
 		},
 	}
 	f.Own, _ = lbfiles.ParseServer(in.OwnServer) // only a control plane has one
@@ -311,7 +312,7 @@ func (r *RenderResult) Text(w io.Writer) error {
 func (*RenderResult) Document() {}
 
 // Render makes the file of a load balancer and changes nothing.
-func Render(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*RenderResult, error) {
+func Render(ctx context.Context, a *app.App, in Input, notify func(workflow.Event)) (*RenderResult, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	b, err := loadbalancer.New(ctx, m.Balancer(), in)
@@ -327,9 +328,9 @@ func Render(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 }
 
 // reportWarnings sends the warnings as events.
-func reportWarnings(b *loadbalancer.Balancer, notify func(phases.Event)) {
+func reportWarnings(b *loadbalancer.Balancer, notify func(workflow.Event)) {
 	for _, w := range b.Warnings {
-		e := phases.Event{Phase: "lb", Kind: phases.Warning, At: b.Now(), Reason: w}
+		e := workflow.Event{Phase: "lb", Kind: workflow.Warning, At: b.Now(), Reason: w}
 		if w == loadbalancer.FixedServers {
 			e.Code = nodeinfo.WarnFixedServers
 		}

@@ -16,14 +16,15 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/host/hosttest"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
-	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // lbWorld is a load balancer host in memory. Nobody else can be reached but
@@ -70,7 +71,7 @@ func (w *lbWorld) ports() app.Ports {
 	return p
 }
 
-func (w *lbWorld) notify(e phases.Event) { w.told = append(w.told, string(e.Kind)+" "+e.Reason) }
+func (w *lbWorld) notify(e workflow.Event) { w.told = append(w.told, string(e.Kind)+" "+e.Reason) }
 
 func (w *lbWorld) read(t *testing.T, path string) string {
 	t.Helper()
@@ -95,7 +96,7 @@ func TestLBAddress(t *testing.T) {
 		reason string
 		in     Input
 		want   lbfiles.Keepalived
-		code   phases.Code // of the refusal
+		code   faults.Code // of the refusal
 	}{
 		"Second": {
 			reason: "the same command on every host",
@@ -123,17 +124,17 @@ func TestLBAddress(t *testing.T) {
 			reason: "a lower one begins as a backup", in: Input{Endpoint: lbEndpoint(), RouterID: 51, Priority: 150, Interface: "eth0", VirtualIP: "10.0.0.100/24"},
 			want: lbfiles.Keepalived{State: lbfiles.Backup, Priority: 150, Interface: "eth0", RouterID: 51},
 		},
-		"NotAmong":     {reason: "another host's command", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.97", "10.0.0.98"}}, code: phases.CodeUsage},
-		"Twice":        {reason: "one host twice", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.99", "10.0.0.99"}}, code: phases.CodeUsage},
-		"NoAddress":    {reason: "a name is no address", in: Input{Endpoint: config.HostPort{Host: "lb.lab"}, State: "MASTER"}, code: phases.CodeUsage},
-		"Itself":       {reason: "a balancer has the virtual address", in: Input{VirtualIP: "10.0.0.99/24", Balancers: []string{"10.0.0.99", "10.0.0.98"}}, code: phases.CodeUsage},
-		"Families":     {reason: "the hosts are named by two families", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.99", "fd00::98"}}, code: phases.CodeUsage},
-		"OtherFamily":  {reason: "IPv6 messages have no IPv4 address", in: Input{VirtualIP: "fd00::100/64", Interface: "eth1", Balancers: []string{"10.0.0.99", "10.0.0.98"}, Unicast: true}, code: phases.CodeUsage},
-		"MappedTwice":  {reason: "one host in two forms", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.99", "::ffff:10.0.0.99"}}, code: phases.CodeUsage},
-		"LoopbackHost": {reason: "the other hosts do not reach it", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.99", "127.0.0.1"}}, code: phases.CodeUsage},
-		"Network":      {reason: "the host's network has this address itself", in: Input{VirtualIP: "10.0.0.0", State: "MASTER"}, code: phases.CodeUsage},
-		"Elsewhere":    {reason: "no interface has the network", in: Input{VirtualIP: "172.16.0.1", State: "MASTER"}, code: phases.CodeUsage},
-		"NoNetwork":    {reason: "the network is not known", in: Input{VirtualIP: "172.16.0.1", Interface: "eth0", State: "MASTER"}, code: phases.CodeUsage},
+		"NotAmong":     {reason: "another host's command", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.97", "10.0.0.98"}}, code: faults.CodeUsage},
+		"Twice":        {reason: "one host twice", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.99", "10.0.0.99"}}, code: faults.CodeUsage},
+		"NoAddress":    {reason: "a name is no address", in: Input{Endpoint: config.HostPort{Host: "lb.lab"}, State: "MASTER"}, code: faults.CodeUsage},
+		"Itself":       {reason: "a balancer has the virtual address", in: Input{VirtualIP: "10.0.0.99/24", Balancers: []string{"10.0.0.99", "10.0.0.98"}}, code: faults.CodeUsage},
+		"Families":     {reason: "the hosts are named by two families", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.99", "fd00::98"}}, code: faults.CodeUsage},
+		"OtherFamily":  {reason: "IPv6 messages have no IPv4 address", in: Input{VirtualIP: "fd00::100/64", Interface: "eth1", Balancers: []string{"10.0.0.99", "10.0.0.98"}, Unicast: true}, code: faults.CodeUsage},
+		"MappedTwice":  {reason: "one host in two forms", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.99", "::ffff:10.0.0.99"}}, code: faults.CodeUsage},
+		"LoopbackHost": {reason: "the other hosts do not reach it", in: Input{Endpoint: lbEndpoint(), Balancers: []string{"10.0.0.99", "127.0.0.1"}}, code: faults.CodeUsage},
+		"Network":      {reason: "the host's network has this address itself", in: Input{VirtualIP: "10.0.0.0", State: "MASTER"}, code: faults.CodeUsage},
+		"Elsewhere":    {reason: "no interface has the network", in: Input{VirtualIP: "172.16.0.1", State: "MASTER"}, code: faults.CodeUsage},
+		"NoNetwork":    {reason: "the network is not known", in: Input{VirtualIP: "172.16.0.1", Interface: "eth0", State: "MASTER"}, code: faults.CodeUsage},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -277,7 +278,7 @@ func TestLBInstall(t *testing.T) {
 
 	other := in
 	other.Sync, other.BindPort = false, 7443
-	if _, err := Install(t.Context(), &app.App{Ports: w.ports()}, other, func(string) {}, w.notify); app.Explain(err).Code != phases.CodeUnsafe {
+	if _, err := Install(t.Context(), &app.App{Ports: w.ports()}, other, func(string) {}, w.notify); app.Explain(err).Code != faults.CodeUnsafe {
 		t.Errorf("another port, which the unit would take back: %v", err)
 	}
 	t.Run("Sync", func(t *testing.T) { lbSync(t, w) })
@@ -317,7 +318,7 @@ func lbSync(t *testing.T, w *lbWorld) {
 		t.Fatal(err)
 	}
 	w.cluster(t, "10.0.0.14")
-	if _, err := sync(); app.Explain(err).Code != phases.CodeUnsafe || reloads != 1 || !strings.HasSuffix(w.read(t, file), "# mine\n") {
+	if _, err := sync(); app.Explain(err).Code != faults.CodeUnsafe || reloads != 1 || !strings.HasSuffix(w.read(t, file), "# mine\n") {
 		t.Errorf("somebody changed the file: %v after %d reloads", err, reloads)
 	}
 }
@@ -356,7 +357,7 @@ func TestLBCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(app.Explain(err))
 	}
-	if r.Code() != phases.CodePreflight || r.Address != "10.0.0.100:6443" {
+	if r.Code() != faults.CodePreflight || r.Address != "10.0.0.100:6443" {
 		t.Errorf("nobody listens, and the answer is %+v", r)
 	}
 	var text bytes.Buffer

@@ -16,8 +16,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/certs"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/endpoint"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/lb/lbcheck"
 )
 
 // A hash tells which CA is the cluster's, whoever names it.
@@ -33,13 +33,13 @@ func TestLBCheckPinned(t *testing.T) {
 		reason string
 		hash   string
 		status int
-		answer endpoint.Answer // of the first problem
-		code   phases.Code     // of a refusal, if there is no answer
+		answer lbcheck.Answer // of the first problem
+		code   faults.Code    // of a refusal, if there is no answer
 	}{
 		// The server itself has a certificate of its own.
-		"Named": {"the CA is known, and who answers is not of it", certs.Pin(named.Cert), http.StatusOK, endpoint.OtherCA, 0},
-		"Other": {"nobody has this hash", "sha256:00", http.StatusOK, endpoint.OtherCA, 0},
-		"Kept":  {"the cluster keeps its CA to itself", "sha256:00", http.StatusForbidden, "", phases.CodeUsage},
+		"Named": {"the CA is known, and who answers is not of it", certs.Pin(named.Cert), http.StatusOK, lbcheck.OtherCA, 0},
+		"Other": {"nobody has this hash", "sha256:00", http.StatusOK, lbcheck.OtherCA, 0},
+		"Kept":  {"the cluster keeps its CA to itself", "sha256:00", http.StatusForbidden, "", faults.CodeUsage},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestLBCheckPinned(t *testing.T) {
 			if err != nil {
 				t.Fatal(app.Explain(err))
 			}
-			if r.Answer != c.answer || r.Code() != phases.CodeUnsafe || len(r.Problems[0].Fix) == 0 {
+			if r.Answer != c.answer || r.Code() != faults.CodeUnsafe || len(r.Problems[0].Fix) == 0 {
 				t.Errorf("%s: %+v", c.reason, r)
 			}
 		})

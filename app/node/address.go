@@ -12,25 +12,26 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/readdress"
-	"github.com/hactl/hactl/phases/ready"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/controlplane/ready"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
+	"github.com/hactl/hactl/phases/node/identity"
+	"github.com/hactl/hactl/phases/node/readdress"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -51,14 +52,14 @@ type readdressing struct {
 }
 
 // AddressPhases is node set-address, from top to bottom.
-func AddressPhases() []phases.Phase[readdressing] {
-	lift := func(list ...phases.Phase[readdress.Task]) (lifted []phases.Phase[readdressing]) {
+func AddressPhases() []workflow.Phase[readdressing] {
+	lift := func(list ...workflow.Phase[readdress.Task]) (lifted []workflow.Phase[readdressing]) {
 		for _, p := range list {
-			lifted = append(lifted, phases.Lift(p, func(s *readdressing) *readdress.Task { return &s.task }))
+			lifted = append(lifted, workflow.Lift(p, func(s *readdressing) *readdress.Task { return &s.task }))
 		}
 		return lifted
 	}
-	healthy := phases.Lift(ready.Phase(), func(s *readdressing) *ready.Task { return &s.ready })
+	healthy := workflow.Lift(ready.Phase(), func(s *readdressing) *ready.Task { return &s.ready })
 	healthy.Skip = func(s *readdressing) string {
 		if s.ready.Cluster == nil {
 			return "this machine is no control plane"
@@ -70,7 +71,7 @@ func AddressPhases() []phases.Phase[readdressing] {
 		s.ready.API = s.task.OwnAPI(ctx) // only now does the manifest have the new address
 		return apply(ctx, s)
 	}
-	balancer := phases.Lift(loadbalancer.MovedPhase(), func(s *readdressing) *loadbalancer.Moved {
+	balancer := workflow.Lift(loadbalancer.MovedPhase(), func(s *readdressing) *loadbalancer.Moved {
 		return &loadbalancer.Moved{Machine: s.balancer, Old: s.task.Change.Old, Moves: s.task.Change.Moves}
 	})
 	balancer.Skip = func(s *readdressing) string {
@@ -82,17 +83,17 @@ func AddressPhases() []phases.Phase[readdressing] {
 	return slices.Concat(
 		lift(readdress.LocalPhases()...),
 		lift(readdress.MemberPhase()),
-		[]phases.Phase[readdressing]{healthy, balancer},
+		[]workflow.Phase[readdressing]{healthy, balancer},
 		lift(readdress.ClusterPhases()...),
 	)
 }
 
 // SetAddress replaces a lost IP address with its successor on this node and, if this node's
 // control plane has moved, in etcd and the cluster.
-func SetAddress(ctx context.Context, a *app.App, in AddressInput, notify func(phases.Event)) (*AddressResult, error) {
+func SetAddress(ctx context.Context, a *app.App, in AddressInput, notify func(workflow.Event)) (*AddressResult, error) {
 	for _, address := range []netip.Addr{in.To, cmp.Or(in.From, in.To)} {
 		if !address.IsGlobalUnicast() || address.Zone() != "" {
-			return nil, phases.CodeUsage.Fault(fmt.Sprintf("%q cannot be the address of a node", address), nil,
+			return nil, faults.CodeUsage.Fault(fmt.Sprintf("%q cannot be the address of a node", address), nil,
 				"name one that other machines can reach, such as 10.0.0.11")
 		}
 	}
@@ -109,10 +110,10 @@ func SetAddress(ctx context.Context, a *app.App, in AddressInput, notify func(ph
 		return nil, err
 	}
 	list := AddressPhases()
-	if err := phases.Run(ctx, list, s, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, s, workflow.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
-	s.ready.WarnOfProbes(phases.Reporting(ctx, "probes", notify, m.Now))
+	s.ready.WarnOfProbes(workflow.Reporting(ctx, "probes", notify, m.Now))
 	r := addressResult(ctx, m, &s.task)
 	if in.Moves != "" && !in.DryRun && len(r.Leftovers) > 0 {
 		notify(m.Warning("these still name an old address: " + textfile.Foreign(strings.Join(r.Leftovers, ", "))))
@@ -124,7 +125,7 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 	var moves []nodeinfo.Move
 	err := yaml.UnmarshalStrict(textfile.Decode([]byte(in.Moves)), &moves)
 	if err != nil || in.Moves != "" && (len(moves) == 0 || in.From.IsValid()) {
-		return nil, phases.CodeUsage.Fault("--moves takes a list, and replaces --from", err,
+		return nil, faults.CodeUsage.Fault("--moves takes a list, and replaces --from", err,
 			"write one such as [{host: cp-1, old: 10.0.0.11, new: 10.1.0.11, member: true}]")
 	}
 	names, namesErr := m.Names(ctx)

@@ -10,10 +10,10 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases/readdress"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/node/readdress"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 

@@ -22,8 +22,8 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 const (
@@ -150,23 +150,23 @@ func TestSetAddressKilled(t *testing.T) {
 func TestSetAddressChangesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(*moved, *AddressInput)
-		want    phases.Code
+		want    faults.Code
 	}{
 		"DryRun":      {func(_ *moved, in *AddressInput) { in.DryRun = true }, 0},
-		"Loopback":    {func(_ *moved, in *AddressInput) { in.To = netip.IPv6Loopback() }, phases.CodeUsage},
-		"NotOwn":      {func(w *moved, _ *AddressInput) { w.has("10.0.0.18") }, phases.CodeUsage},
-		"StillHasOld": {func(w *moved, _ *AddressInput) { w.has(oldAddress, newAddress) }, phases.CodeUnsafe},
-		"ExternalCA":  {func(w *moved, _ *AddressInput) { w.Gone(config.DefaultCertsDir + "/etcd/ca.key") }, phases.CodePreflight},
-		"NoData":      {func(w *moved, _ *AddressInput) { w.Gone("/var/lib/etcd/member/wal/0.wal") }, phases.CodeUnsafe},
+		"Loopback":    {func(_ *moved, in *AddressInput) { in.To = netip.IPv6Loopback() }, faults.CodeUsage},
+		"NotOwn":      {func(w *moved, _ *AddressInput) { w.has("10.0.0.18") }, faults.CodeUsage},
+		"StillHasOld": {func(w *moved, _ *AddressInput) { w.has(oldAddress, newAddress) }, faults.CodeUnsafe},
+		"ExternalCA":  {func(w *moved, _ *AddressInput) { w.Gone(config.DefaultCertsDir + "/etcd/ca.key") }, faults.CodePreflight},
+		"NoData":      {func(w *moved, _ *AddressInput) { w.Gone("/var/lib/etcd/member/wal/0.wal") }, faults.CodeUnsafe},
 		"Renamed": {func(w *moved, _ *AddressInput) {
 			w.File("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--hostname-override=other", 0o644)
-		}, phases.CodePreflight},
+		}, faults.CodePreflight},
 		"StaleDNS": {func(w *moved, _ *AddressInput) {
 			w.File(apptest.KubeletConf, strings.ReplaceAll(string(w.Read(apptest.KubeletConf)), oldAddress, "api.example.com"), 0o600)
 			w.app.Resolve = func(context.Context, string) ([]netip.Addr, error) {
 				return []netip.Addr{netip.MustParseAddr(oldAddress)}, nil
 			}
-		}, phases.CodePreflight},
+		}, faults.CodePreflight},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, in := newMoved(t), AddressInput{To: netip.MustParseAddr(newAddress)}
@@ -190,7 +190,7 @@ func TestSetAddressDuringRotation(t *testing.T) {
 		w := newMoved(t)
 		w.File(state, `{"stage": "sign", "secrets": {}, "redo": [{}]}`, 0o600)
 		before := w.Snapshot()
-		if _, err := w.set(newAddress); err == nil || app.Explain(err).Code != phases.CodeUnsafe || !cmp.Equal(before, w.Snapshot()) {
+		if _, err := w.set(newAddress); err == nil || app.Explain(err).Code != faults.CodeUnsafe || !cmp.Equal(before, w.Snapshot()) {
 			t.Errorf("got %v, want a refusal without a change", err)
 		}
 		w.File(state, `{"stage": "sign", "secrets": {}}`, 0o600)

@@ -10,12 +10,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/chart"
-	"github.com/hactl/hactl/phases/port/download"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/port/download"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/addons/chart"
 )
 
 // helmDir is outside PATH, so that hactl's helm and the user's do not get in each other's way.
@@ -53,7 +54,7 @@ func (r *ChartResult) Text(w io.Writer) error {
 }
 
 // Chart makes a release what a chart and its values describe, and waits until it is ready.
-func Chart(ctx context.Context, a *app.App, in ChartInput, notify func(phases.Event)) (*ChartResult, error) {
+func Chart(ctx context.Context, a *app.App, in ChartInput, notify func(workflow.Event)) (*ChartResult, error) {
 	archive, err := in.check(ctx, a)
 	if err != nil {
 		return nil, err
@@ -65,7 +66,7 @@ func Chart(ctx context.Context, a *app.App, in ChartInput, notify func(phases.Ev
 	defer m.Close()
 	s, server := inspect(ctx, m), staticpods.ServerURL(ctx, m.Host)
 	if s.Role != nodeinfo.ControlPlane || server == "" {
-		return nil, phases.CodeUsage.Fault("only a control plane can install a chart", s.unreadable(), "run this as root on one of them")
+		return nil, faults.CodeUsage.Fault("only a control plane can install a chart", s.unreadable(), "run this as root on one of them")
 	}
 	tools := s.preparation(ctx)
 	if tools.Source, err = download.New(in.Mirror, m.Host, m.Downloads); err != nil {
@@ -83,7 +84,7 @@ func Chart(ctx context.Context, a *app.App, in ChartInput, notify func(phases.Ev
 	if in.RollbackTo != 0 {
 		list = chart.RollbackPhases()
 	}
-	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &ChartResult{Name: in.Name, Namespace: in.Namespace, Revision: t.Release.Revision}, nil
@@ -92,16 +93,16 @@ func Chart(ctx context.Context, a *app.App, in ChartInput, notify func(phases.Ev
 // check returns the content of the archive.
 func (in ChartInput) check(ctx context.Context, a *app.App) ([]byte, error) {
 	if !chart.IsReleaseName(in.Name) || len(validation.IsDNS1123Label(in.Namespace)) > 0 {
-		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%.80q in %.80q cannot be a release", in.Name, in.Namespace), nil,
+		return nil, faults.CodeUsage.Fault(fmt.Sprintf("%.80q in %.80q cannot be a release", in.Name, in.Namespace), nil,
 			"use lower-case letters, digits and -, at most 53 for the name")
 	}
 	switch {
 	case in.RollbackTo != 0 && (in.Archive != "" || in.Origin != "" || len(in.Values) > 0):
-		return nil, phases.CodeUsage.Fault("a rollback takes the chart and the values from its revision", nil, "leave out the archive, --origin and --values")
+		return nil, faults.CodeUsage.Fault("a rollback takes the chart and the values from its revision", nil, "leave out the archive, --origin and --values")
 	case in.RollbackTo != 0:
 		return nil, nil
 	case in.Archive == "":
-		return nil, phases.CodeUsage.Fault("the chart's archive is missing", nil, "name it after the release, or add --rollback-to")
+		return nil, faults.CodeUsage.Fault("the chart's archive is missing", nil, "name it after the release, or add --rollback-to")
 	}
 	archive, err := a.Host.ReadHead(ctx, in.Archive, chart.MaxArchive+1)
 	if err == nil && (len(archive) > chart.MaxArchive || len(in.Values) > chart.MaxValues) {
@@ -111,7 +112,7 @@ func (in ChartInput) check(ctx context.Context, a *app.App) ([]byte, error) {
 		err = chart.CheckArchive(archive, "")
 	}
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("cannot use the chart "+in.Archive, err, "name a file that helm package or helm pull has written")
+		return nil, faults.CodeUsage.Fault("cannot use the chart "+in.Archive, err, "name a file that helm package or helm pull has written")
 	}
 	return archive, nil
 }

@@ -16,17 +16,18 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/proxyenv"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/proxyenv"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/machine/prepare"
+	"github.com/hactl/hactl/phases/node/kubelet"
 )
 
 // ConfigureInput is what Configure needs from its caller.
@@ -42,16 +43,16 @@ var unknownField = regexp.MustCompile(`unknown field "\w{1,40}"`)
 func ReadSettings(data []byte) (in ConfigureInput, err error) {
 	const fix = "see the fields: hactl help hosts.md"
 	if data = textfile.Decode(data); len(bytes.TrimSpace(data)) == 0 {
-		return in, phases.CodeUsage.Fault("the settings are empty", nil, "to undo all that hactl has set, write: {}")
+		return in, faults.CodeUsage.Fault("the settings are empty", nil, "to undo all that hactl has set, write: {}")
 	}
 	if err := yaml.UnmarshalStrict(data, &in.settings); err != nil { // whose text may quote a password
 		if field := unknownField.FindString(err.Error()); field != "" {
-			return in, phases.CodeUsage.Fault("the settings have the "+field, nil, fix)
+			return in, faults.CodeUsage.Fault("the settings have the "+field, nil, fix)
 		}
-		return in, phases.CodeUsage.Fault("the settings are not YAML, or have a wrong type", nil, kubeadm.YAMLAdvice(data, err), fix)
+		return in, faults.CodeUsage.Fault("the settings are not YAML, or have a wrong type", nil, kubeadm.YAMLAdvice(data, err), fix)
 	}
 	if err := in.settings.Validate(); err != nil {
-		return in, phases.CodeUsage.Fault("the settings are not valid", err, fix)
+		return in, faults.CodeUsage.Fault("the settings are not valid", err, fix)
 	}
 	return in, nil
 }
@@ -83,7 +84,7 @@ func (r *ConfigureResult) Text(w io.Writer) error {
 }
 
 // Configure gives this machine its settings. It changes nothing if one of them is known not to work.
-func Configure(ctx context.Context, a *app.App, in ConfigureInput, notify func(phases.Event)) (*ConfigureResult, error) {
+func Configure(ctx context.Context, a *app.App, in ConfigureInput, notify func(workflow.Event)) (*ConfigureResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl node configure")
 	if err != nil {
 		return nil, err
@@ -122,11 +123,11 @@ func Configure(ctx context.Context, a *app.App, in ConfigureInput, notify func(p
 	m.OpenRuntime(c.Socket)
 	c.Runtime = m.Runtime
 	list := configurePhases(parts)
-	return r, phases.Run(ctx, list, c, phases.Options{Notify: app.Visible(list, notify), Now: m.Now})
+	return r, workflow.Run(ctx, list, c, workflow.Options{Notify: app.Visible(list, notify), Now: m.Now})
 }
 
-func configurePhases(parts []prepare.Part) []phases.Phase[prepare.Configuration] {
-	list := []phases.Phase[prepare.Configuration]{{
+func configurePhases(parts []prepare.Part) []workflow.Phase[prepare.Configuration] {
+	list := []workflow.Phase[prepare.Configuration]{{
 		Name: "record", Title: "record what hactl sets", Hidden: true,
 		Apply: func(ctx context.Context, c *prepare.Configuration) error {
 			if slices.Contains(c.Settings.Keep, nodeinfo.PartRegistries) {
@@ -139,16 +140,16 @@ func configurePhases(parts []prepare.Part) []phases.Phase[prepare.Configuration]
 		},
 	}}
 	for _, p := range parts {
-		list = append(list, phases.Phase[prepare.Configuration]{
+		list = append(list, workflow.Phase[prepare.Configuration]{
 			Name: p.Name, Title: p.Title,
-			Observe: func(ctx context.Context, _ *prepare.Configuration) (phases.State, error) {
+			Observe: func(ctx context.Context, _ *prepare.Configuration) (workflow.State, error) {
 				differences, err := p.Differences(ctx)
-				return phases.DoneIf(len(differences) == 0, err)
+				return workflow.DoneIf(len(differences) == 0, err)
 			},
 			Apply: func(ctx context.Context, _ *prepare.Configuration) error { return p.Apply(ctx) },
 		})
 	}
-	return append(list, phases.Phase[prepare.Configuration]{
+	return append(list, workflow.Phase[prepare.Configuration]{
 		Name: "forget", Title: "forget what hactl no longer sets", Hidden: true,
 		Apply: func(ctx context.Context, c *prepare.Configuration) error {
 			c.Record.KubeletFlags = flagNames(c.Settings.KubeletFlags)
@@ -192,7 +193,7 @@ func (s *survey) preparation(ctx context.Context) *prepare.Task {
 func (s *survey) compareJoin(ctx context.Context, c *prepare.Configuration) (oldPatches bool, _ error) {
 	short := strings.NewReplacer("///var/run/", "///run/").Replace
 	if want := c.Settings.CRISocket; want != "" && short(want) != short(c.Socket) {
-		return false, phases.CodeUnsafe.Fault("it has joined with the runtime at "+c.Socket+", not "+want,
+		return false, faults.CodeUnsafe.Fault("it has joined with the runtime at "+c.Socket+", not "+want,
 			errors.New("a node cannot change its runtime"), "set criSocket back", "to change a node, apply it with absent: true, and add it again")
 	}
 	journal, err := nodefiles.ReadJournal(ctx, s.m.Host)

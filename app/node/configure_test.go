@@ -13,11 +13,11 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 func TestConfigureKubeletFlags(t *testing.T) {
@@ -49,8 +49,8 @@ func TestConfigureKubeletFlags(t *testing.T) {
 		}
 		joined := flags()
 		must(t, configure(`kubeletFlags: [--v=2, '--other=a"b$c']`))
-		refused(t, configure(`kubeletFlags: [--v=2, '--other=a"b$c', --wrong=1]`), phases.CodeFailed, "")
-		refused(t, configure("criSocket: unix:///run/crio.sock"), phases.CodeUnsafe, "")
+		refused(t, configure(`kubeletFlags: [--v=2, '--other=a"b$c', --wrong=1]`), faults.CodeFailed, "")
+		refused(t, configure("criSocket: unix:///run/crio.sock"), faults.CodeUnsafe, "")
 		if flags() != joined {
 			t.Errorf("the flags are %s, want %s", flags(), joined)
 		}
@@ -92,7 +92,7 @@ func TestConfigureMonthsAfterAnInterruption(t *testing.T) {
 			t.Fatal("the first run was not interrupted")
 		}
 		time.Sleep(90 * 24 * time.Hour)
-		refused(t, configure(t.Context(), "kubeletFlags: [--v=4, --wrong=1]"), phases.CodeFailed, "")
+		refused(t, configure(t.Context(), "kubeletFlags: [--v=4, --wrong=1]"), faults.CodeFailed, "")
 		if got := flags(); !strings.Contains(got, "--v=4") || strings.Contains(got, "--wrong") {
 			t.Errorf("after the rollback, the flags are %s", got)
 		}
@@ -114,7 +114,7 @@ func TestReadSettingsRefuses(t *testing.T) {
 		"modules:\n\t- nfs\n":            "correct line 2",
 	} {
 		_, err := ReadSettings([]byte(text))
-		fault, is := errors.AsType[*phases.Fault](err)
+		fault, is := errors.AsType[*faults.Fault](err)
 		if !is {
 			t.Fatalf("%q: %v", text, err)
 		}

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/maintenance"
-	"github.com/hactl/hactl/phases/shared/drain"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/node/maintenance"
 )
 
 // DrainInput is what Drain and ForecastDrain need from their caller.
@@ -32,9 +33,9 @@ type DrainInput struct {
 }
 
 // Drain cordons a node and evicts its pods.
-func Drain(ctx context.Context, a *app.App, in DrainInput, notify func(phases.Event)) (*MaintenanceResult, error) {
+func Drain(ctx context.Context, a *app.App, in DrainInput, notify func(workflow.Event)) (*MaintenanceResult, error) {
 	if len(in.Names) > 1 {
-		return nil, phases.CodeUsage.Fault("only --dry-run takes more than one node", nil, "drain them one after the other")
+		return nil, faults.CodeUsage.Fault("only --dry-run takes more than one node", nil, "drain them one after the other")
 	}
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
@@ -50,8 +51,8 @@ func Drain(ctx context.Context, a *app.App, in DrainInput, notify func(phases.Ev
 func (s *survey) drainTask(ctx context.Context, in DrainInput) (*maintenance.Task, error) {
 	for _, name := range slices.Concat(in.Names, in.Leaving) {
 		if !roster.IsHost(name) {
-			return nil, phases.CodeUsage.Fault(textfile.Foreign(name)+" is not the name of a node", nil).With(
-				nodeinfo.Here.Run("to list them", "hactl status"))
+			return nil, faults.CodeUsage.Fault(textfile.Foreign(name)+" is not the name of a node", nil).With(
+				faults.Here.Run("to list them", "hactl status"))
 		}
 	}
 	t := s.task(ctx)
@@ -59,7 +60,7 @@ func (s *survey) drainTask(ctx context.Context, in DrainInput) (*maintenance.Tas
 	t.Remember = in.Remember
 	other := slices.ContainsFunc(in.Names, func(name string) bool { return name != s.NodeName })
 	if t.API == nil || (other || len(in.Leaving) > 0) && s.Role != nodeinfo.ControlPlane {
-		return nil, phases.CodeUsage.Fault("this machine has no credentials to drain "+t.Name, s.unreadable(),
+		return nil, faults.CodeUsage.Fault("this machine has no credentials to drain "+t.Name, s.unreadable(),
 			"run this as root on that node, or with its name on a control plane")
 	}
 	return t, nil
@@ -69,13 +70,13 @@ func (s *survey) drainTask(ctx context.Context, in DrainInput) (*maintenance.Tas
 type DrainForecast struct {
 	nodeinfo.DrainForecast
 	// Refusals say why a drain would not begin.
-	Refusals []phases.Finding `json:"refusals,omitempty"`
+	Refusals []faults.Finding `json:"refusals,omitempty"`
 }
 
 // Code is that of a refusal if there would be one.
-func (r *DrainForecast) Code() phases.Code {
+func (r *DrainForecast) Code() faults.Code {
 	if len(r.Refusals) > 0 {
-		return phases.CodeUnsafe
+		return faults.CodeUnsafe
 	}
 	return 0
 }
@@ -131,7 +132,7 @@ func ForecastDrain(ctx context.Context, a *app.App, in DrainInput) (*DrainForeca
 		if fault == nil {
 			continue
 		}
-		finding := phases.Finding{What: fault.What, Fix: fault.Fixes}
+		finding := faults.Finding{What: fault.What, Fix: fault.Fixes}
 		if fault.Why != nil {
 			finding.Why = fault.Why.Error()
 		}
@@ -150,7 +151,7 @@ type AwaitInput struct {
 }
 
 // Await waits until the workloads of drained nodes are as available as they were.
-func Await(ctx context.Context, a *app.App, in AwaitInput, notify func(phases.Event)) (*MaintenanceResult, error) {
+func Await(ctx context.Context, a *app.App, in AwaitInput, notify func(workflow.Event)) (*MaintenanceResult, error) {
 	before, err := decodeForecast(in.Forecast)
 	if err != nil && !in.Remembered {
 		return nil, err
@@ -159,10 +160,10 @@ func Await(ctx context.Context, a *app.App, in AwaitInput, notify func(phases.Ev
 	defer m.Close()
 	s := inspect(ctx, m)
 	if s.Role != nodeinfo.ControlPlane {
-		return nil, phases.CodeUsage.Fault("only a control plane can see all workloads", s.unreadable(), "run this as root on one of them")
+		return nil, faults.CodeUsage.Fault("only a control plane can see all workloads", s.unreadable(), "run this as root on one of them")
 	}
 	t := s.task(ctx)
-	list := []phases.Phase[maintenance.Task]{{
+	list := []workflow.Phase[maintenance.Task]{{
 		Name: "wait", Title: "wait until the workloads are available again",
 		Apply: func(ctx context.Context, t *maintenance.Task) error {
 			if in.Remembered {
@@ -185,8 +186,8 @@ func decodeForecast(data []byte) (nodeinfo.DrainForecast, error) {
 	err := json.Unmarshal(textfile.Decode(data), &line)
 	nodes := append(line.Nodes, line.Result.Nodes...)
 	if err != nil || len(nodes) == 0 {
-		return nodeinfo.DrainForecast{}, phases.CodeUsage.Fault("the input is not the forecast of a drain", err).With(
-			nodeinfo.Here.Run("save one before the drain", "hactl node drain --dry-run --output json NAME"))
+		return nodeinfo.DrainForecast{}, faults.CodeUsage.Fault("the input is not the forecast of a drain", err).With(
+			faults.Here.Run("save one before the drain", "hactl node drain --dry-run --output json NAME"))
 	}
 	return nodeinfo.DrainForecast{Nodes: nodes}, nil
 }

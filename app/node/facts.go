@@ -17,23 +17,23 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/internal/registries"
 	"github.com/hactl/hactl/app/repair"
+	"github.com/hactl/hactl/config/ranges"
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/machine/firewall"
+	"github.com/hactl/hactl/internal/node/cnifiles"
+	"github.com/hactl/hactl/internal/node/registries"
+	"github.com/hactl/hactl/internal/node/requirements"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/ranges"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/maintenance"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/cnifiles"
-	"github.com/hactl/hactl/phases/shared/firewall"
-	"github.com/hactl/hactl/phases/shared/fitness"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/phases/certs/autorenew"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
+	"github.com/hactl/hactl/phases/node/maintenance"
 )
 
 // probeLimit is how long a program may take to state a fact.
@@ -96,7 +96,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 		s.KeylessRoom = snapshot.KeylessRoom(ctx, m.Host)
 	}
 	if s.Role == nodeinfo.None {
-		s.Resources = fitness.Measure(ctx, m.Host)
+		s.Resources = requirements.Measure(ctx, m.Host)
 		s.Resources.Ignored = in.IgnorePreflight
 	}
 	if in.EtcdLog {

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/internal/olddata"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/history"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/etcd/olddata"
 )
 
 // readHistory reads the records of recoveries, and the one that is under way.

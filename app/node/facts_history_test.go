@@ -12,7 +12,7 @@ import (
 
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/etcd/history"
 )
 
 // logOfFounder returns the log that etcd begins for the only member of a new cluster.
@@ -34,12 +34,12 @@ func TestFactsOfHistory(t *testing.T) {
 	}
 	first, recovered := logOfFounder(t, peer, "etcd-cluster"), logOfFounder(t, peer, "hactl-random")
 	byHand, joined := logOfFounder(t, "http://localhost:2380", "etcd-cluster"), string(etcdtest.LogHead(5, 0xb))
-	traces, records := &nodeinfo.History{Traces: true}, []nodeinfo.RecoveryRecord{{ClusterID: "b", Time: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)}}
+	traces, records := &history.History{Traces: true}, []history.RecoveryRecord{{ClusterID: "b", Time: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)}}
 	type files = map[string]string
 	for name, c := range map[string]struct {
 		reason string
 		files  files
-		want   *nodeinfo.History
+		want   *history.History
 	}{
 		"Founder":     {"init has made it", files{manifest: pod(""), log: first}, nil},
 		"OwnToken":    {"the user has set it", files{manifest: pod(", --initial-cluster-token=hactl-random"), log: recovered}, nil},
@@ -50,8 +50,8 @@ func TestFactsOfHistory(t *testing.T) {
 		"AfterByHand": {"it has returned to its cluster", files{manifest: pod(""), log: joined, oldLog: byHand}, nil},
 		"NoData":      {"it is in no cluster", files{manifest: pod(""), oldLog: first}, nil},
 		"NoMember":    {"nothing runs the data", files{"/var/lib/etcd/member/wal/0.wal": recovered}, nil},
-		"Record":      {"a reset keeps it", files{nodeinfo.HistoryFile: stored}, &nodeinfo.History{Records: records}},
-		"Damaged":     {"that is not the same as none", files{nodeinfo.HistoryFile: stored[:20]}, &nodeinfo.History{Damaged: true}},
+		"Record":      {"a reset keeps it", files{history.HistoryFile: stored}, &history.History{Records: records}},
+		"Damaged":     {"that is not the same as none", files{history.HistoryFile: stored[:20]}, &history.History{Damaged: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -70,8 +70,8 @@ func TestFactsOfHistory(t *testing.T) {
 func TestFactsOfUnfinishedRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewWorld(t)
-		w.File(nodeinfo.RecoveryFile, `{"kind":"going-back","began":"2027-01-01T00:00:00Z","lead":"cp-2"}`, 0o600)
-		want := &nodeinfo.Recovery{Kind: nodeinfo.GoingBack, Began: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), Lead: "cp-2"}
+		w.File(history.RecoveryFile, `{"kind":"going-back","began":"2027-01-01T00:00:00Z","lead":"cp-2"}`, 0o600)
+		want := &history.Recovery{Kind: history.GoingBack, Began: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), Lead: "cp-2"}
 		if diff := cmp.Diff(want, facts(t, w.Ports()).Recovery); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hactl/hactl/internal/holders"
-	"github.com/hactl/hactl/internal/kubevip"
+	"github.com/hactl/hactl/internal/lb/holders"
+	"github.com/hactl/hactl/internal/lb/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // readKubeVIP needs the addresses. It also reads the manifest on a machine that has yet to join.

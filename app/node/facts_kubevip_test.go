@@ -8,7 +8,7 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/internal/port/cri"
 )
 
 func TestFactsOfKubeVIP(t *testing.T) {

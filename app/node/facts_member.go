@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/datadir"
+	"github.com/hactl/hactl/internal/etcd/split"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // readMembership reads which members this machine's member counts as its cluster, from the member or else from its data.

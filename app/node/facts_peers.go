@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // readAdmin reads what a control plane knows of its cluster without the API.

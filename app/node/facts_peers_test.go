@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
 )
 
 func TestFactsOfDualStackKubelet(t *testing.T) {
@@ -46,7 +46,7 @@ func TestFactsOfLoadBalancer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewWorld(t)
 		for p, name := range map[loadbalancer.Program]string{loadbalancer.HAProxy: "haproxy.cfg", loadbalancer.Keepalived: "keepalived.conf"} {
-			data, err := os.ReadFile("../../templates/loadbalancer/testdata/" + name)
+			data, err := os.ReadFile("../../templates/lbfiles/testdata/" + name)
 			must(t, err)
 			w.File(p.File(), string(data), 0o644)
 		}

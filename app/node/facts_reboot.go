@@ -5,10 +5,10 @@ import (
 	"path"
 	"slices"
 
-	"github.com/hactl/hactl/internal/linux"
+	"github.com/hactl/hactl/internal/machine/linux"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // readRebootRequired needs BootTime. Distributions say it in different ways, and minimal installations

@@ -17,8 +17,9 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/app/token"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/ranges"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 func facts(t *testing.T, p app.Ports, files ...string) *FactsResult {
@@ -47,8 +48,8 @@ func TestFactsOfBareMachine(t *testing.T) {
 		want := &FactsResult{
 			Hostname: "cp-1", Arch: got.Arch, Addresses: []string{"10.0.0.11"}, Role: nodeinfo.None,
 			Networks: []string{"10.0.0.11/24"},
-			Routes: []nodeinfo.Route{
-				{To: netip.MustParsePrefix("10.0.0.11/32"), Type: nodeinfo.LocalRoute}, {To: netip.MustParsePrefix("10.0.0.0/24")},
+			Routes: []ranges.Route{
+				{To: netip.MustParsePrefix("10.0.0.11/32"), Type: ranges.LocalRoute}, {To: netip.MustParsePrefix("10.0.0.0/24")},
 			},
 			Time: w.Now(), BootTime: w.Now().Add(-time.Minute), RebootRequired: true,
 			Files: map[string]string{"/usr/bin/cp": "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"},
@@ -101,7 +102,7 @@ func TestFactsOfInterruptedJoin(t *testing.T) {
 			interrupted := func() *FactsResult {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				_, _, _ = w.Join(ctx, input(), func(e phases.Event) {
+				_, _, _ = w.Join(ctx, input(), func(e workflow.Event) {
 					if e.Phase == "control-plane-prepare" || e.Phase == "kubelet-start" {
 						cancel()
 					}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases/shared/etcdservice"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/etcdservice"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 func TestMachineIsHeldOnlyWhileTheHolderLives(t *testing.T) {
@@ -18,7 +18,7 @@ func TestMachineIsHeldOnlyWhileTheHolderLives(t *testing.T) {
 	defer m.Close()
 	heartbeats, operator := io.Pipe()
 	var text []byte
-	_, err := Hold(t.Context(), a, HoldInput{Holder: "alice", Heartbeats: heartbeats, file: file}, func(phases.Event) {
+	_, err := Hold(t.Context(), a, HoldInput{Holder: "alice", Heartbeats: heartbeats, file: file}, func(workflow.Event) {
 		if !isHeld(t.Context(), m, file) {
 			t.Error("the machine is not held during Hold")
 		}

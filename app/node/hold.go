@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // holdFile is not the lock of node commands, which the holder goes on to run. It has the holder, and in a second
@@ -33,7 +34,7 @@ type HoldInput struct {
 
 // Hold keeps other operators from holding this machine until the heartbeats end or pause for
 // 30 s. Its only event says that it has the lock.
-func Hold(ctx context.Context, a *app.App, in HoldInput, notify func(phases.Event)) (*MaintenanceResult, error) {
+func Hold(ctx context.Context, a *app.App, in HoldInput, notify func(workflow.Event)) (*MaintenanceResult, error) {
 	name, err := a.Hostname()
 	if err != nil {
 		return nil, err
@@ -43,15 +44,15 @@ func Hold(ctx context.Context, a *app.App, in HoldInput, notify func(phases.Even
 	release, err := local.Lock(ctx, cmp.Or(in.file, holdFile), fmt.Sprintf("%s\n%d", textfile.Foreign(in.Holder), os.Getpid()))
 	var locked *host.LockedError
 	if errors.As(err, &locked) {
-		return nil, &nodeinfo.ReasonError{Reason: nodeinfo.ReasonHeld, Err: phases.CodeUnsafe.Fault(
+		return nil, &nodeinfo.ReasonError{Reason: nodeinfo.ReasonHeld, Err: faults.CodeUnsafe.Fault(
 			"another operator is changing the cluster: "+locked.Holder, nil,
 			"wait until that run has ended; one that has lost its connection lets go after "+nodeinfo.HeartbeatLimit.String())}
 	}
 	if err != nil {
-		return nil, phases.CodeFailed.Fault("cannot lock this machine", err, "run the same command as root")
+		return nil, faults.CodeFailed.Fault("cannot lock this machine", err, "run the same command as root")
 	}
 	defer func() { _ = release() }() // the end of the process does the same
-	notify(phases.Event{Phase: "hold", Kind: phases.Finished, At: a.Now(), Reason: "holding " + name})
+	notify(workflow.Event{Phase: "hold", Kind: workflow.Finished, At: a.Now(), Reason: "holding " + name})
 	if err := followHeartbeats(ctx, in.Heartbeats); err != nil {
 		return nil, err
 	}
@@ -78,7 +79,7 @@ func followHeartbeats(ctx context.Context, r io.Reader) error {
 				return nil
 			}
 		case <-time.After(nodeinfo.HeartbeatLimit):
-			return phases.CodeTimeout.Fault("no heartbeat for "+nodeinfo.HeartbeatLimit.String()+", so the lock is released", nil,
+			return faults.CodeTimeout.Fault("no heartbeat for "+nodeinfo.HeartbeatLimit.String()+", so the lock is released", nil,
 				"write a line to standard input more often")
 		case <-ctx.Done():
 			return context.Cause(ctx)

@@ -13,15 +13,16 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/ownaddress"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/ownaddress"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/maintenance"
-	"github.com/hactl/hactl/phases/shared/drain"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/node/maintenance"
 )
 
 // MaintenanceResult says in which state a command has left a machine.
@@ -59,7 +60,7 @@ type RebootInput struct {
 }
 
 // Reboot takes this machine out of service and has systemd reboot it shortly after the call.
-func Reboot(ctx context.Context, a *app.App, in RebootInput, notify func(phases.Event)) (*MaintenanceResult, error) {
+func Reboot(ctx context.Context, a *app.App, in RebootInput, notify func(workflow.Event)) (*MaintenanceResult, error) {
 	m, err := a.Begin(ctx, false, nodeinfo.RebootCommand)
 	if err != nil {
 		return nil, err
@@ -67,7 +68,7 @@ func Reboot(ctx context.Context, a *app.App, in RebootInput, notify func(phases.
 	defer m.Close()
 	s := inspect(ctx, m)
 	if err := s.unreadable(); err != nil && !in.AllowOutage {
-		return nil, phases.CodeUnsafe.Fault("cannot tell what this machine runs", err,
+		return nil, faults.CodeUnsafe.Fault("cannot tell what this machine runs", err,
 			"run this as root, or repair the files", "to accept an outage: --allow-outage")
 	}
 	t := s.task(ctx)
@@ -92,7 +93,7 @@ type StopInput struct {
 }
 
 // Stop ends the control plane and the etcd of this machine, whatever that costs the cluster.
-func Stop(ctx context.Context, a *app.App, in StopInput, notify func(phases.Event)) (*MaintenanceResult, error) {
+func Stop(ctx context.Context, a *app.App, in StopInput, notify func(workflow.Event)) (*MaintenanceResult, error) {
 	m, err := a.Begin(ctx, false, "hactl node stop")
 	if err != nil {
 		return nil, err
@@ -103,7 +104,7 @@ func Stop(ctx context.Context, a *app.App, in StopInput, notify func(phases.Even
 		return &MaintenanceResult{Node: s.Hostname, State: "stopped"}, nil
 	}
 	if s.Role != nodeinfo.ControlPlane && s.Role != nodeinfo.EtcdHost {
-		return nil, phases.CodeUsage.Fault("this machine is neither a control plane nor an etcd host", s.unreadable(),
+		return nil, faults.CodeUsage.Fault("this machine is neither a control plane nor an etcd host", s.unreadable(),
 			"to take a worker out of service: hactl node drain")
 	}
 	t := s.localTask()
@@ -115,7 +116,7 @@ func Stop(ctx context.Context, a *app.App, in StopInput, notify func(phases.Even
 }
 
 // Resume puts this machine back into service after Drain, Reboot or Stop.
-func Resume(ctx context.Context, a *app.App, limit time.Duration, notify func(phases.Event)) (*MaintenanceResult, error) {
+func Resume(ctx context.Context, a *app.App, limit time.Duration, notify func(workflow.Event)) (*MaintenanceResult, error) {
 	const command = "hactl node resume"
 	m, lock := app.NewMachine(a.Ports, false), app.NewMachine(a.Ports, false)
 	defer m.Close()
@@ -141,7 +142,7 @@ func Resume(ctx context.Context, a *app.App, limit time.Duration, notify func(ph
 }
 
 // AdoptKubelet lets upgrades replace a kubelet that a package has installed. It restarts nothing.
-func AdoptKubelet(ctx context.Context, a *app.App, notify func(phases.Event)) (*MaintenanceResult, error) {
+func AdoptKubelet(ctx context.Context, a *app.App, notify func(workflow.Event)) (*MaintenanceResult, error) {
 	m, err := a.Begin(ctx, false, "hactl node adopt-kubelet")
 	if err != nil {
 		return nil, err
@@ -155,7 +156,7 @@ func AdoptKubelet(ctx context.Context, a *app.App, notify func(phases.Event)) (*
 func inspectFully(ctx context.Context, m *app.Machine) (*survey, error) {
 	s := inspect(ctx, m)
 	if err := s.unreadable(); err != nil {
-		return nil, phases.CodeFailed.Fault("cannot tell what this machine runs", err, "run this as root, or repair the files")
+		return nil, faults.CodeFailed.Fault("cannot tell what this machine runs", err, "run this as root, or repair the files")
 	}
 	return s, nil
 }
@@ -231,9 +232,9 @@ func (s *survey) addPods(ctx context.Context, t *maintenance.Task) error {
 }
 
 func (s *survey) run(
-	ctx context.Context, list []phases.Phase[maintenance.Task], t *maintenance.Task, state string, notify func(phases.Event),
+	ctx context.Context, list []workflow.Phase[maintenance.Task], t *maintenance.Task, state string, notify func(workflow.Event),
 ) (*MaintenanceResult, error) {
-	err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: t.Now})
+	err := workflow.Run(ctx, list, t, workflow.Options{Notify: notify, Now: t.Now})
 	switch {
 	case err == nil:
 		return &MaintenanceResult{Node: t.Name, State: state}, nil

@@ -16,9 +16,9 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
 )
 
 const bootFile = "/proc/sys/kernel/random/boot_id"
@@ -85,7 +85,7 @@ func (w *rebootable) expect(want serviceState) {
 	}
 }
 
-func refused(t *testing.T, err error, code phases.Code, reason string) {
+func refused(t *testing.T, err error, code faults.Code, reason string) {
 	t.Helper()
 	if err == nil {
 		t.Fatalf("no error, want code %d", code)
@@ -101,12 +101,12 @@ func TestRebootOnceAndResume(t *testing.T) {
 			w.edit(func(n *corev1.Node) { n.Spec.Unschedulable = byPerson })
 			must(t, w.reboot(""))
 			must(t, w.reboot("")) // as after a lost connection
-			refused(t, w.resume(), phases.CodeUnsafe, nodeinfo.ReasonRebooting)
+			refused(t, w.resume(), faults.CodeUnsafe, nodeinfo.ReasonRebooting)
 			w.expect(serviceState{Reboots: 1, Cordoned: true, Stopped: true, Pending: true})
 
 			w.File(bootFile, "second\n", 0o444)
 			must(t, w.reboot(""))
-			refused(t, w.resume(), phases.CodeTimeout, "") // Ready is still that of the first boot
+			refused(t, w.resume(), faults.CodeTimeout, "") // Ready is still that of the first boot
 			w.edit(func(n *corev1.Node) { n.Status.NodeInfo.BootID = "second" })
 			must(t, w.resume())
 			w.expect(serviceState{Reboots: 1, Cordoned: byPerson})
@@ -137,16 +137,16 @@ func TestRebootFails(t *testing.T) {
 	drained := serviceState{Cordoned: true, Pending: true}
 	for name, c := range map[string]struct {
 		prepare func(*rebootable)
-		code    phases.Code
+		code    faults.Code
 		want    serviceState
 	}{
-		"Quorum":  {prepare: func(w *rebootable) { w.Burn(2) }, code: phases.CodeUnsafe},
-		"LonePod": {prepare: func(w *rebootable) { w.pods = `{"metadata":{"name":"lone"}}` }, code: phases.CodeUnsafe},
-		"Command": {func(w *rebootable) { w.Host.Handle("sh", fail) }, phases.CodeFailed, drained},
-		"Systemd": {func(w *rebootable) { w.Host.Handle("systemd-run", fail) }, phases.CodeFailed, drained},
+		"Quorum":  {prepare: func(w *rebootable) { w.Burn(2) }, code: faults.CodeUnsafe},
+		"LonePod": {prepare: func(w *rebootable) { w.pods = `{"metadata":{"name":"lone"}}` }, code: faults.CodeUnsafe},
+		"Command": {func(w *rebootable) { w.Host.Handle("sh", fail) }, faults.CodeFailed, drained},
+		"Systemd": {func(w *rebootable) { w.Host.Handle("systemd-run", fail) }, faults.CodeFailed, drained},
 		"QuorumMeanwhile": {func(w *rebootable) {
 			w.Host.Handle("sh", func([]string) ([]byte, error) { w.Burn(3); return nil, nil })
-		}, phases.CodeUnsafe, drained},
+		}, faults.CodeUnsafe, drained},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRebootable(t, func(t *testing.T, w *rebootable) {
@@ -167,7 +167,7 @@ func TestStopIgnoresQuorumButNotLock(t *testing.T) {
 		release, err := w.Lock(t.Context(), "process 1: hactl join")
 		must(t, err)
 		_, err = Stop(t.Context(), w.app, StopInput{}, apptest.Silent)
-		refused(t, err, phases.CodeUnsafe, nodeinfo.ReasonBusy)
+		refused(t, err, faults.CodeUnsafe, nodeinfo.ReasonBusy)
 		must(t, release())
 		_, err = Stop(t.Context(), w.app, StopInput{}, apptest.Silent)
 		must(t, err)
@@ -218,12 +218,12 @@ func TestHold(t *testing.T) {
 			time.Sleep(nodeinfo.HeartbeatLimit - time.Second)
 		}
 		err := hold("bob", strings.NewReader(""))
-		refused(t, err, phases.CodeUnsafe, nodeinfo.ReasonHeld)
+		refused(t, err, faults.CodeUnsafe, nodeinfo.ReasonHeld)
 		if !strings.Contains(err.Error(), "ada") {
 			t.Errorf("the holder is not named: %v", err)
 		}
 		time.Sleep(2 * time.Second)
 		must(t, hold("bob", strings.NewReader("")))
-		refused(t, <-first, phases.CodeTimeout, "")
+		refused(t, <-first, faults.CodeTimeout, "")
 	})
 }

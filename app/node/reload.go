@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/maintenance"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/node/maintenance"
 )
 
 // ReloadInput is what Reload needs from its caller.
@@ -24,7 +24,7 @@ type ReloadInput struct {
 
 // Reload restarts the components of this machine that have read an earlier version of a file.
 // If one fails with new content, the previous files come back.
-func Reload(ctx context.Context, a *app.App, in ReloadInput, notify func(phases.Event)) (*MaintenanceResult, error) {
+func Reload(ctx context.Context, a *app.App, in ReloadInput, notify func(workflow.Event)) (*MaintenanceResult, error) {
 	m, err := a.Begin(ctx, false, "hactl node reload")
 	if err != nil {
 		return nil, err

@@ -14,11 +14,11 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletunit"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
 
 func TestReadersOfFiles(t *testing.T) {
@@ -65,8 +65,8 @@ func TestReload(t *testing.T) {
 		}
 		must(t, reload("edited"))
 		must(t, reload("edited"))
-		refused(t, reload("wrong"), phases.CodeFailed, "")
-		refused(t, reload(strings.Repeat("x", 4<<20+1)), phases.CodeUsage, "")
+		refused(t, reload("wrong"), faults.CodeFailed, "")
+		refused(t, reload(strings.Repeat("x", 4<<20+1)), faults.CodeUsage, "")
 		must(t, reload("new"))
 		if diff := cmp.Diff([]string{"edited", "wrong", "edited", "new"}, read); diff != "" {
 			t.Errorf("what the unit has started with (-want +got):\n%s", diff)
@@ -165,7 +165,7 @@ func TestAdoptKubelet(t *testing.T) {
 			_, err := AdoptKubelet(t.Context(), &app.App{Ports: w.Ports()}, apptest.Silent)
 			return err
 		}
-		refused(t, adopt("/opt/wrapper /usr/bin/kubelet"), phases.CodePreflight, "")
+		refused(t, adopt("/opt/wrapper /usr/bin/kubelet"), faults.CodePreflight, "")
 		for range 2 {
 			must(t, adopt("/usr/bin/kubelet $ARGS --v=2"))
 			dropIn := string(w.Read(kubeletunit.AdoptedFile))

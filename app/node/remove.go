@@ -8,13 +8,14 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/removal"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/node/removal"
 )
 
 // RemoveInput is what Remove needs from its caller.
@@ -32,11 +33,11 @@ type RemoveInput struct {
 }
 
 // RemovePhases is node remove, from top to bottom.
-func RemovePhases() []phases.Phase[removal.Task] { return removal.Phases() }
+func RemovePhases() []workflow.Phase[removal.Task] { return removal.Phases() }
 
 // Remove takes another node out of the cluster. Title gets the title of
 // the run, notify its events.
-func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string), notify func(phases.Event)) (*removal.Report, error) {
+func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string), notify func(workflow.Event)) (*removal.Report, error) {
 	m := app.NewMachine(a.Ports, in.DryRun)
 	defer m.Close()
 	here, err := here(ctx, m)
@@ -61,7 +62,7 @@ func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string),
 		return nil, access.Explain(err)
 	}
 	title("removal of node " + in.Name)
-	if err := phases.Run(ctx, removal.Phases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, removal.Phases(), t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, access.ExplainPhase(err)
 	}
 	return t.Report(m.Report()), nil
@@ -126,7 +127,7 @@ func removalEtcd(ctx context.Context, m *app.Machine, t *removal.Task) error {
 	}
 	cluster, hangUp, err := m.EtcdWith(cmp.Or(c.CertificatesDir, config.DefaultCertsDir), etcd.OverlayConfig{})(ctx, endpoints)
 	if err != nil {
-		return phases.CodeFailed.Fault("this node cannot reach etcd", err, "run this on a control-plane node that works")
+		return faults.CodeFailed.Fault("this node cannot reach etcd", err, "run this on a control-plane node that works")
 	}
 	m.Closers = append(m.Closers, func() { _ = hangUp() })
 	t.Etcd, t.Data = cluster, health.LocalEtcd(ctx, m.Host).Data

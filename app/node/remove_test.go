@@ -16,16 +16,17 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/removal"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/node/removal"
 )
 
 func nodeRemove(c *apptest.Trio, in RemoveInput) (*removal.Report, *apptest.Log, error) {
 	l := &apptest.Log{}
 	r, err := Remove(c.T.Context(), &app.App{Ports: c.Ports()}, in, func(s string) { l.Titles = append(l.Titles, s) },
-		func(e phases.Event) { l.Events = append(l.Events, e) })
+		func(e workflow.Event) { l.Events = append(l.Events, e) })
 	return r, l, err
 }
 
@@ -71,24 +72,24 @@ func TestNodeRemoveRefuses(t *testing.T) {
 		reason string
 		name   string
 		change func(*apptest.Trio)
-		code   phases.Code
+		code   faults.Code
 		fix    string // a part of one
 	}{
-		"Here":    {"hactl reset does more", "cp-1", func(*apptest.Trio) {}, phases.CodeUsage, "hactl reset"},
-		"Alive":   {"hactl reset does more", "cp-2", func(*apptest.Trio) {}, phases.CodeUnsafe, "hactl reset"},
-		"Unknown": {"the names are listed", "cp-4", func(*apptest.Trio) {}, phases.CodeUsage, "cp-1, cp-2, cp-3"},
-		"Quorum":  {"too few would be left", "cp-3", func(w *apptest.Trio) { w.Burn(2) }, phases.CodeUnsafe, "hactl status"},
+		"Here":    {"hactl reset does more", "cp-1", func(*apptest.Trio) {}, faults.CodeUsage, "hactl reset"},
+		"Alive":   {"hactl reset does more", "cp-2", func(*apptest.Trio) {}, faults.CodeUnsafe, "hactl reset"},
+		"Unknown": {"the names are listed", "cp-4", func(*apptest.Trio) {}, faults.CodeUsage, "cp-1, cp-2, cp-3"},
+		"Quorum":  {"too few would be left", "cp-3", func(w *apptest.Trio) { w.Burn(2) }, faults.CodeUnsafe, "hactl status"},
 		"NoQuorum": {"the API server could not say so", "cp-3", func(w *apptest.Trio) {
 			w.Burn(2)
 			w.Burn(3)
 			w.Up.Store(false)
-		}, phases.CodeUnsafe, "hactl status"},
+		}, faults.CodeUnsafe, "hactl status"},
 		"Forbidden": {"the user is no administrator", "cp-2", func(w *apptest.Trio) {
 			w.Burn(2)
 			w.API.Intercept(func(kube.Verb, runtime.Object) error {
 				return apierrors.NewForbidden(schema.GroupResource{Resource: "nodes"}, "", errors.New("no"))
 			})
-		}, phases.CodeFailed, "administrator"},
+		}, faults.CodeFailed, "administrator"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/units"
 )
 
 // lockLimit is how long an update of the services waits for a command such as an upgrade.
@@ -27,7 +28,7 @@ func ServicesStatus(ctx context.Context, a *app.App) (*ServicesResult, error) {
 }
 
 // ServicesUpdate makes the services of this machine run this hactl.
-func ServicesUpdate(ctx context.Context, a *app.App, notify func(phases.Event)) (*ServicesUpdateResult, error) {
+func ServicesUpdate(ctx context.Context, a *app.App, notify func(workflow.Event)) (*ServicesUpdateResult, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	list, err := units.ListOwn(ctx, m.Host)
@@ -58,7 +59,7 @@ func ServicesUpdate(ctx context.Context, a *app.App, notify func(phases.Event)) 
 }
 
 // ServicesFollow lets the hactl in a file update the services, if only root can change it.
-func ServicesFollow(ctx context.Context, a *app.App, file string, notify func(phases.Event)) (*ServicesUpdateResult, error) {
+func ServicesFollow(ctx context.Context, a *app.App, file string, notify func(workflow.Event)) (*ServicesUpdateResult, error) {
 	return &ServicesUpdateResult{Services: []string{}, quiet: true}, a.RunOnServices(ctx, units.FollowPhase(file), notify)
 }
 
@@ -89,7 +90,7 @@ type ServicesResult struct {
 }
 
 // Code is 1 if a service needs attention.
-func (r *ServicesResult) Code() phases.Code { return app.FailedUnless(len(r.Services.Findings()) == 0) }
+func (r *ServicesResult) Code() faults.Code { return app.FailedUnless(len(r.Services.Findings()) == 0) }
 
 // Text writes the result for people.
 func (r *ServicesResult) Text(w io.Writer) error {

@@ -12,13 +12,13 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/autosnapshot"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/autorenew"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/units"
 )
 
 const (
@@ -184,7 +184,7 @@ func TestServicesMigration(t *testing.T) {
 				w.check(err)
 				second, err := autosnapshot.EnablePhase().Observe(ctx, saving)
 				w.check(err)
-				if first != phases.Done || second != phases.Done {
+				if first != workflow.Done || second != workflow.Done {
 					t.Errorf("%s, %s: a unit counts as changed by hand: %v, %v", dir, when, first, second)
 				}
 			}

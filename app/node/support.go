@@ -11,9 +11,9 @@ import (
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/support"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/health/support"
 )
 
 // SupportResult is the result of Support.
@@ -73,7 +73,7 @@ func textOf(result interface{ Text(io.Writer) error }, err error) (string, error
 
 // changedByHand lists only names: the lines of a diff may be parts of secrets.
 func changedByHand(ctx context.Context, a *app.App) (string, error) {
-	r, err := upgrade.Diff(ctx, a, upgrade.DiffInput{}, func(string) {}, func(phases.Event) {})
+	r, err := upgrade.Diff(ctx, a, upgrade.DiffInput{}, func(string) {}, func(workflow.Event) {})
 	if err != nil {
 		return "", err
 	}

@@ -22,11 +22,11 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/internal/holders"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/lb/holders"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // others is the state of cp-2 and cp-3, on which the API depends while cp-1 is away. It is the test's own
@@ -184,7 +184,7 @@ func (o *others) stop(t *testing.T, flag string) (fixes []string) {
 			}
 			return
 		}
-		refused(t, err, phases.CodeUnsafe, "")
+		refused(t, err, faults.CodeUnsafe, "")
 		fixes = app.Explain(err).Fix.Texts()
 		kubelet, _ := w.Host.Services().Status(t.Context(), config.KubeletUnit)
 		members, _ := w.Etcd.Members(t.Context())
@@ -220,7 +220,7 @@ func TestNoNodeCommandStopsAnAPIThatWorks(t *testing.T) {
 func TestSilentEtcdKeepsAMemberThatServes(t *testing.T) {
 	withRebootable(t, func(t *testing.T, w *rebootable) {
 		w.Etcd.Intercept(func(etcdtest.Method) error { return etcd.ErrUnreachable })
-		refused(t, w.reboot(""), phases.CodeUnsafe, "")
+		refused(t, w.reboot(""), faults.CodeUnsafe, "")
 		w.expect(serviceState{})
 	})
 }

@@ -9,17 +9,18 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/addons/podparts"
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/podparts"
-	"github.com/hactl/hactl/internal/vxlanguard"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/download"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/drain"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/port/download"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/machine/prepare"
 )
 
 // UpdateInput is what Update needs from its caller.
@@ -76,16 +77,16 @@ func hasAny(installed map[string]nodeinfo.Program, versions nodeinfo.Versions) b
 
 // Update replaces the software of this machine, and then the cluster's pod network. What does not work
 // is rolled back.
-func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.Event)) (*UpdateResult, error) {
+func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(workflow.Event)) (*UpdateResult, error) {
 	versions, err := nodeinfo.ParseVersions(in.Versions)
 	if err != nil || !in.Rollback && len(versions) == 0 || in.MaxUnavailable < 1 {
-		return nil, phases.CodeUsage.Fault("node update takes versions or --rollback, and a positive --max-unavailable", err,
+		return nil, faults.CodeUsage.Fault("node update takes versions or --rollback, and a positive --max-unavailable", err,
 			"for example: hactl node update containerd=v2.3.9")
 	}
 	updatesFlannel := versions[nodeinfo.Flannel] != "" && !in.Rollback && !in.IfUnavailable
 	routes, err := vxlanguard.ParseRoutes(in.Routes)
 	if err != nil || routes != "" && !updatesFlannel {
-		return nil, phases.CodeUsage.Fault("--route-to-pods-from takes ranges or none, and needs flannel=VERSION", err,
+		return nil, faults.CodeUsage.Fault("--route-to-pods-from takes ranges or none, and needs flannel=VERSION", err,
 			"with flannel's present version, for example: hactl node update flannel=VERSION --route-to-pods-from 10.0.0.0/24")
 	}
 	m, err := a.Begin(ctx, false, "hactl node update")
@@ -106,10 +107,10 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 	api := s.task(ctx).API
 	network := podnetwork.Update{API: api, MaxUnavailable: in.MaxUnavailable}
 	if len(versions.OfHosts()) < len(versions) && s.Role != nodeinfo.ControlPlane {
-		return nil, phases.CodeUsage.Fault("only a control plane can update flannel or kube-router", nil, "run this on one of them")
+		return nil, faults.CodeUsage.Fault("only a control plane can update flannel or kube-router", nil, "run this on one of them")
 	}
 	if in.IfUnavailable && versions[nodeinfo.Flannel] == "" {
-		return nil, phases.CodeUsage.Fault("--if-unavailable is only for flannel", nil, "add flannel=VERSION, or leave the flag out")
+		return nil, faults.CodeUsage.Fault("--if-unavailable is only for flannel", nil, "add flannel=VERSION, or leave the flag out")
 	}
 	if in.IfUnavailable {
 		image, err := network.Image(ctx)
@@ -129,7 +130,7 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 		network.Routes = routes
 		network.Services = cluster.Networking.ServiceSubnets
 	}
-	r, o := &UpdateResult{Updated: []prepare.Updated{}}, phases.Options{Notify: notify, Now: m.Now}
+	r, o := &UpdateResult{Updated: []prepare.Updated{}}, workflow.Options{Notify: notify, Now: m.Now}
 	if own := versions.OfHosts(); len(own) > 0 || in.Rollback {
 		u := &prepare.Update{Task: s.preparation(ctx), Rollback: in.Rollback, SkipDrain: in.SkipDrain}
 		if u.Source, err = download.New(in.Mirror, m.Host, m.Downloads); err != nil {
@@ -140,7 +141,7 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 		if s.joined() {
 			u.Node = &drain.Node{API: api, Name: s.NodeName, Limit: in.DrainLimit, Consent: in.Consent}
 		}
-		if err := phases.Run(ctx, prepare.UpdatePhases(), u, o); err != nil {
+		if err := workflow.Run(ctx, prepare.UpdatePhases(), u, o); err != nil {
 			return nil, err
 		}
 		r.Updated, r.RolledBack = append(r.Updated, u.Updated...), u.RolledBack
@@ -152,7 +153,7 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 		if u.Version == "" {
 			continue
 		}
-		err := phases.Run(ctx, []phases.Phase[podnetwork.Update]{podnetwork.UpdatePhase(part)}, &u, o)
+		err := workflow.Run(ctx, []workflow.Phase[podnetwork.Update]{podnetwork.UpdatePhase(part)}, &u, o)
 		if u.From != "" {
 			r.Updated = append(r.Updated, prepare.Updated{Name: part.Name(), From: u.From, To: u.Version})
 		}

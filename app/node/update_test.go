@@ -11,7 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
 )
 
 func TestFlannelChangesOnlyIfItIsUnavailable(t *testing.T) {

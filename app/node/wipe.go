@@ -6,13 +6,14 @@ import (
 	"io"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/internal/usercopy"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/usercopy"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/wipe"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/node/wipe"
 )
 
 // WipeInput is what Wipe needs from its caller.
@@ -35,7 +36,7 @@ type WipeResult struct {
 
 // Wipe deletes what a removed control plane or etcd host has of its cluster. Its caller has proven that the others
 // work. On a host whose removal has not begun, or has ended, it only lists what there is.
-func Wipe(ctx context.Context, a *app.App, in WipeInput, notify func(phases.Event)) (*WipeResult, error) {
+func Wipe(ctx context.Context, a *app.App, in WipeInput, notify func(workflow.Event)) (*WipeResult, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl node wipe")
 	if err != nil {
 		return nil, err
@@ -46,7 +47,7 @@ func Wipe(ctx context.Context, a *app.App, in WipeInput, notify func(phases.Even
 		return nil, err
 	}
 	t := &wipe.Task{Host: m.Host, Record: cmp.Or(record, &wipe.Record{})}
-	var list []phases.Phase[wipe.Task]
+	var list []workflow.Phase[wipe.Task]
 	switch {
 	case in.Begin != "":
 		if err := describeLeaving(ctx, m, in, t.Record); err != nil {
@@ -58,7 +59,7 @@ func Wipe(ctx context.Context, a *app.App, in WipeInput, notify func(phases.Even
 		record.Cluster.Created = cmp.Or(in.Cluster.Created, record.Cluster.Created)
 		list = append(list, wipe.Phase())
 	}
-	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, t, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	r := &WipeResult{DryRun: m.Report()}
@@ -75,7 +76,7 @@ func describeLeaving(ctx context.Context, m *app.Machine, in WipeInput, r *wipe.
 		r.Role = role
 	}
 	if r.Role == "" {
-		return phases.CodeUsage.Fault("this machine is neither a control plane nor an etcd host", nil)
+		return faults.CodeUsage.Fault("this machine is neither a control plane nor an etcd host", nil)
 	}
 	r.Node = in.Begin
 	r.Spared = in.Spare

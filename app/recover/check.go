@@ -7,13 +7,13 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/recovery"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/etcd/recovery"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // Check returns why Restore would refuse the snapshot, even on an empty machine with the name
@@ -42,16 +42,16 @@ func Check(ctx context.Context, a *app.App, content *snapshot.Content) error {
 	}
 	m := app.NewMachine(ports, false)
 	defer m.Close()
-	files, err := saved.plan(ctx, m, RestoreInput{File: content.Name, Config: config.NewInit()}, func(phases.Event) {})
+	files, err := saved.plan(ctx, m, RestoreInput{File: content.Name, Config: config.NewInit()}, func(workflow.Event) {})
 	if err == nil && files.ExternalCA {
-		phases.Warn(ctx, "the snapshot lacks the key of a CA: a restore needs certificates and kubeconfigs from that CA")
+		workflow.Warn(ctx, "the snapshot lacks the key of a CA: a restore needs certificates and kubeconfigs from that CA")
 	}
 	return err
 }
 
 // plan completes in.Config from the snapshot, and returns the cluster's certificates and keys.
 // It has every check of a restore that depends on the snapshot alone.
-func (s *savedCluster) plan(ctx context.Context, m *app.Machine, in RestoreInput, notify func(phases.Event)) (*bundle.Bundle, error) {
+func (s *savedCluster) plan(ctx context.Context, m *app.Machine, in RestoreInput, notify func(workflow.Event)) (*certarchive.Bundle, error) {
 	c, err := savedConfig(ctx, m, in, s, notify)
 	if err != nil {
 		return nil, err
@@ -59,13 +59,13 @@ func (s *savedCluster) plan(ctx context.Context, m *app.Machine, in RestoreInput
 	if err := s.content.CheckVersion(cmp.Or(c.Cluster.Running.Etcd, c.Cluster.EtcdTag())); err != nil {
 		return nil, err
 	}
-	export := &bundle.Export{Host: s.node, Cluster: &c.Cluster, Extra: true, Now: m.Now}
-	if err := phases.Run(ctx, bundle.ExportPhases()[:1], export, phases.Options{Now: m.Now}); err != nil {
-		fix := nodeinfo.Here.Run("use another snapshot", "hactl etcd snapshot list")
+	export := &certarchive.Export{Host: s.node, Cluster: &c.Cluster, Extra: true, Now: m.Now}
+	if err := workflow.Run(ctx, certarchive.ExportPhases()[:1], export, workflow.Options{Now: m.Now}); err != nil {
+		fix := faults.Here.Run("use another snapshot", "hactl etcd snapshot list")
 		if s.content.DatabaseOnly {
-			fix = nodeinfo.Say("copy all certificates and keys of the cluster to " + c.Cluster.CertificatesDir)
+			fix = faults.Say("copy all certificates and keys of the cluster to " + c.Cluster.CertificatesDir)
 		}
-		return nil, phases.CodeUnsafe.Fault(in.File+" does not have all certificates and keys of its cluster", app.WithoutPhase(err)).
+		return nil, faults.CodeUnsafe.Fault(in.File+" does not have all certificates and keys of its cluster", app.WithoutPhase(err)).
 			With(fix)
 	}
 	if n := s.nodeObject(c.Node.Name); n != nil {

@@ -10,23 +10,23 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/recovery"
-	"github.com/hactl/hactl/phases/shared/nodecerts"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/certs/nodecerts"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/recovery"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // checkPhases are those with which a restore on a control plane refuses. Its rehearsal runs them, too.
-func checkPhases() []phases.Phase[Restoring] {
-	machine := phases.Lift(preflight.InitPhase(), func(r *Restoring) *preflight.Task { return &r.Preflight })
+func checkPhases() []workflow.Phase[Restoring] {
+	machine := workflow.Lift(preflight.InitPhase(), func(r *Restoring) *preflight.Task { return &r.Preflight })
 	check := machine.Apply
 	machine.Apply = func(ctx context.Context, r *Restoring) error {
 		return r.withFiles(ctx, func() error { return check(ctx, r) })
 	}
-	return []phases.Phase[Restoring]{phases.Lift(recovery.CheckPhase(), func(r *Restoring) *recovery.Snapshot { return &r.data }), machine}
+	return []workflow.Phase[Restoring]{workflow.Lift(recovery.CheckPhase(), func(r *Restoring) *recovery.Snapshot { return &r.data }), machine}
 }
 
 // heldByOldCluster names the checks of addresses that the old control planes have until they stop.
@@ -35,7 +35,7 @@ var heldByOldCluster = []string{"VirtualAddress", "LoadBalancer"}
 // rehearseChecks runs checkPhases on this machine as a reset will leave it. Its own components may still run.
 // Data is the task of CheckPhase, which knows what the caller stops.
 func rehearseChecks(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content,
-	data recovery.Snapshot, notify func(phases.Event),
+	data recovery.Snapshot, notify func(workflow.Event),
 ) error {
 	m := app.NewMachine(a.Ports, true)
 	defer m.Close()
@@ -50,9 +50,9 @@ func rehearseChecks(ctx context.Context, a *app.App, in RestoreInput, content *s
 	defer r.Endpoint.Stop()
 	r.data = data
 	r.Preflight.AlreadyInitialised = func(context.Context) (bool, error) { return true, nil }
-	r.Preflight.Extra = slices.DeleteFunc(r.Preflight.Extra, func(c phases.Check) bool { return slices.Contains(heldByOldCluster, c.Name) })
+	r.Preflight.Extra = slices.DeleteFunc(r.Preflight.Extra, func(c faults.Check) bool { return slices.Contains(heldByOldCluster, c.Name) })
 	list := bootstrap.Configured(checkPhases(), &r.NodeTasks, nil)
-	return phases.Run(ctx, list, r, phases.Options{Notify: notify, Now: m.Now})
+	return workflow.Run(ctx, list, r, workflow.Options{Notify: notify, Now: m.Now})
 }
 
 // imagineReset removes from the overlay of a machine what a reset removes, as far as a restore looks at it.
@@ -85,8 +85,8 @@ func checkServerCertificates(ctx context.Context, a *app.App) error {
 	if len(expired) == 0 {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("certificates of the API server have expired", errors.New(strings.Join(expired, ", "))).With(
-		nodeinfo.EachControlPlane.Run("on each control plane", "hactl certs renew all"))
+	return faults.CodeUnsafe.Fault("certificates of the API server have expired", errors.New(strings.Join(expired, ", "))).With(
+		faults.EachControlPlane.Run("on each control plane", "hactl certs renew all"))
 }
 
 // refusal is a failure that a rehearsal has found, before anything has changed.
@@ -95,14 +95,14 @@ type refusal struct{ error }
 func (r refusal) Unwrap() error { return r.error }
 
 // Code returns the exit code of a refusal.
-func (refusal) Code() phases.Code { return phases.CodeUnsafe }
+func (refusal) Code() faults.Code { return faults.CodeUnsafe }
 
 // asRefusal gives a failed check the exit code of a refusal. Wrong arguments and interruptions keep theirs.
 func asRefusal(err error) error {
 	if err == nil {
 		return nil
 	}
-	if code := app.Explain(err).Code; code == phases.CodeFailed || code == phases.CodePreflight {
+	if code := app.Explain(err).Code; code == faults.CodeFailed || code == faults.CodePreflight {
 		return refusal{app.WithoutPhase(err)}
 	}
 	return err

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func (s *site) fillDisk() {
@@ -29,7 +29,7 @@ func TestRehearsalRefusesWhatWouldFailTheRestore(t *testing.T) {
 			s := controlPlane(t)
 			in := s.with(saved)
 			c.change(s)
-			s.checkRefused(s.rehearse, in, phases.CodeUnsafe, c.says)
+			s.checkRefused(s.rehearse, in, faults.CodeUnsafe, c.says)
 		})
 	}
 }
@@ -41,7 +41,7 @@ func TestRehearsalOfARebuildRefusesAFullDisk(t *testing.T) {
 		s.fillDisk()
 		s.must(s.recover(Input{DryRun: true})) // the other members may come back
 		rehearse := func(RestoreInput) error { return s.recover(Input{DryRun: true, Rehearsal: true}) }
-		s.checkRefused(rehearse, in, phases.CodeUnsafe, "has not enough space")
+		s.checkRefused(rehearse, in, faults.CodeUnsafe, "has not enough space")
 	})
 }
 
@@ -50,6 +50,6 @@ func TestRehearsalRefusesAnAPIServerThatCouldNotStartAgain(t *testing.T) {
 	inBubble(t, "Expired", func(t *testing.T) {
 		s := controlPlane(t)
 		time.Sleep(400 * 24 * time.Hour)
-		s.checkRefused(s.rehearse, s.inPlace(hosted.saved), phases.CodeUnsafe, "certificates of the API server have expired")
+		s.checkRefused(s.rehearse, s.inPlace(hosted.saved), faults.CodeUnsafe, "certificates of the API server have expired")
 	})
 }

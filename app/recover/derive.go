@@ -12,11 +12,11 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/bootstrap/clusterinfo"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/clusterinfo"
-	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 

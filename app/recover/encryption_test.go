@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
 )
 
 func TestRestoreNeedsSavedEncryptionKey(t *testing.T) {

@@ -14,12 +14,12 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -66,13 +66,13 @@ func (s *savedCluster) keepNames(ctx context.Context, c *config.Init) {
 
 // keepFiles adds the further static pods to the bundle, and the saved files that any static pod
 // mounts. Files that the machine has stay. It returns the directories that the pods need.
-func (s *savedCluster) keepFiles(ctx context.Context, machine host.Files, b *bundle.Bundle, c *config.Init) (dirs []string) {
+func (s *savedCluster) keepFiles(ctx context.Context, machine host.Files, b *certarchive.Bundle, c *config.Init) (dirs []string) {
 	add := func(file string) {
 		data, _ := s.node.ReadFile(ctx, file)
 		have, err := machine.ReadFile(ctx, file)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			b.Files[b.Layout.Name(file)] = bundle.Content{Data: data}
+			b.Files[b.Layout.Name(file)] = certarchive.Content{Data: data}
 		case !bytes.Equal(have, data):
 			s.foreign = append(s.foreign, file)
 			s.warnf("%s differs from the saved file, and stays as it is", file)

@@ -8,10 +8,10 @@ import (
 
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/profile"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/controlplane/profile"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/node/identity"
 )
 
 func TestRestoreHardened(t *testing.T) {

@@ -15,20 +15,20 @@ import (
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
+	"github.com/hactl/hactl/phases/etcd/recovery"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/recovery"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -86,8 +86,8 @@ func openSavedHost(ctx context.Context, content *snapshot.Content) (*savedHost, 
 		s.key, err = nodefiles.ReadIfExists(ctx, files, strings.TrimSuffix(ca, ".crt")+".key")
 	}
 	if err != nil {
-		return nil, phases.CodeUnsafe.Fault("the snapshot does not have the CA of etcd", err).With(
-			nodeinfo.Here.Run("use another snapshot", "hactl etcd snapshot list"))
+		return nil, faults.CodeUnsafe.Fault("the snapshot does not have the CA of etcd", err).With(
+			faults.Here.Run("use another snapshot", "hactl etcd snapshot list"))
 	}
 	if s.members, err = content.Members(); err != nil {
 		return nil, err
@@ -99,33 +99,33 @@ func openSavedHost(ctx context.Context, content *snapshot.Content) (*savedHost, 
 // the data of the snapshot.
 type restoringHost struct {
 	*appetcd.HostTasks
-	files    bundle.Import
+	files    certarchive.Import
 	data     recovery.Snapshot
 	recorder recorder
 }
 
 // restoreHostPhases is recover on an etcd host with a snapshot, from top to bottom.
-func restoreHostPhases() []phases.Phase[restoringHost] {
+func restoreHostPhases() []workflow.Phase[restoringHost] {
 	data := func(r *restoringHost) *recovery.Snapshot { return &r.data }
-	list := []phases.Phase[restoringHost]{phases.Lift(recovery.CheckPhase(), data)}
+	list := []workflow.Phase[restoringHost]{workflow.Lift(recovery.CheckPhase(), data)}
 	for _, p := range appetcd.InitPhases() {
 		switch p.Name {
 		case pki.EtcdHostPhase().Name:
-			files := phases.Lift(bundle.InstallPhase(), func(r *restoringHost) *bundle.Import { return &r.files })
-			list = append(list, phases.Lift(recovery.ConfirmPhase(), data), files)
+			files := workflow.Lift(certarchive.InstallPhase(), func(r *restoringHost) *certarchive.Import { return &r.files })
+			list = append(list, workflow.Lift(recovery.ConfirmPhase(), data), files)
 		case etcdhost.MemberPhase().Name:
-			list = append(list, phases.Lift(recovery.RestorePhase(), data))
+			list = append(list, workflow.Lift(recovery.RestorePhase(), data))
 		}
-		list = append(list, phases.Lift(p, func(r *restoringHost) *appetcd.HostTasks { return r.HostTasks }))
+		list = append(list, workflow.Lift(p, func(r *restoringHost) *appetcd.HostTasks { return r.HostTasks }))
 	}
-	return append(list, sharing(phases.Lift(recovery.RestoredPhase(), data), func(r *restoringHost) *recorder { return &r.recorder }))
+	return append(list, sharing(workflow.Lift(recovery.RestoredPhase(), data), func(r *restoringHost) *recorder { return &r.recorder }))
 }
 
 // restoreHost makes this machine the first member of an etcd with the data of the snapshot.
-func restoreHost(ctx context.Context, m *app.Machine, in RestoreInput, saved *savedHost, title func(string), notify func(phases.Event)) (*RestoredHostResult, error) {
+func restoreHost(ctx context.Context, m *app.Machine, in RestoreInput, saved *savedHost, title func(string), notify func(workflow.Event)) (*RestoredHostResult, error) {
 	c := in.Config
 	if !c.Cluster.ControlPlaneEndpoint.IsZero() {
-		return nil, phases.CodeUsage.Fault("the snapshot is of an etcd that has hosts of its own, and they do not have a control-plane endpoint", nil,
+		return nil, faults.CodeUsage.Fault("the snapshot is of an etcd that has hosts of its own, and they do not have a control-plane endpoint", nil,
 			"leave out --control-plane-endpoint")
 	}
 	h, err := appetcd.NewHoster(ctx, m, appetcd.HostInput{
@@ -155,7 +155,7 @@ func restoreHost(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	if was, now := saved.content.EtcdVersion, release.Etcd(version).Minor(); now != "" && now != release.Etcd(was).Minor() {
 		notify(m.Warning(fmt.Sprintf("the snapshot is of etcd %s, and this host runs %s: all further members need that version, too", was, version)))
 	}
-	r := &restoringHost{HostTasks: tasks, files: bundle.Import{Host: m.Host, Etcd: true, Bundle: saved.authority(h.In.CertDir)}}
+	r := &restoringHost{HostTasks: tasks, files: certarchive.Import{Host: m.Host, Etcd: true, Bundle: saved.authority(h.In.CertDir)}}
 	r.recorder = recorder{m, saved.content, in.File}
 	result := &RestoredHostResult{Snapshot: saved.content.Stored, Endpoints: etcd.Endpoints(saved.members)}
 	own, err := nodefiles.ReadIfExists(ctx, m.Host, path.Join(h.In.CertDir, "etcd/ca.crt"))
@@ -174,7 +174,7 @@ func restoreHost(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	}
 	title(fmt.Sprintf("recovery of etcd on %s, with its data of %s", tasks.Member.Name, at(saved.content.Time)))
 	list := restoreHostPhases()
-	if err := phases.Run(ctx, list, r, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, r, workflow.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
 	result.HostResult, result.plan = *h.Result(ctx, tasks), r.data.Text
@@ -183,10 +183,10 @@ func restoreHost(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 
 // authority returns the CA of etcd as files for a host, none if its key is not there: then the
 // host makes a new one.
-func (s *savedHost) authority(certDir string) *bundle.Bundle {
-	b := &bundle.Bundle{Layout: bundle.EtcdLayout(certDir, bundle.ForMember), Files: bundle.Files{}}
+func (s *savedHost) authority(certDir string) *certarchive.Bundle {
+	b := &certarchive.Bundle{Layout: certarchive.EtcdLayout(certDir, certarchive.ForMember), Files: certarchive.Files{}}
 	if s.key != nil {
-		b.Files["etcd/ca.crt"], b.Files["etcd/ca.key"] = bundle.Content{Data: s.ca}, bundle.Content{Data: s.key}
+		b.Files["etcd/ca.crt"], b.Files["etcd/ca.key"] = certarchive.Content{Data: s.ca}, certarchive.Content{Data: s.key}
 	}
 	return b
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // TestRestoreHost: a snapshot of an etcd that has hosts of its own makes another machine an etcd
@@ -39,17 +39,17 @@ func TestRestoreHost(t *testing.T) {
 		data   []byte
 		change func(*apptest.EtcdMachine, *RestoreInput)
 		says   string
-		code   phases.Code // 0 for a dry run that ends well
+		code   faults.Code // 0 for a dry run that ends well
 	}{
 		"Good":    {data: good, says: "(etcd-1 at https://10.0.0.31:2380) must be off or empty"},
 		"Keyless": {data: keyless, says: "the API servers will need new credentials"},
-		"Newer":   {data: newer, says: "the snapshot is of etcd 3.8.0", code: phases.CodeUnsafe},
+		"Newer":   {data: newer, says: "the snapshot is of etcd 3.8.0", code: faults.CodeUnsafe},
 		"Endpoint": {data: good, change: func(_ *apptest.EtcdMachine, in *RestoreInput) { in.Config.Cluster.ControlPlaneEndpoint.Host = "lb" },
-			says: "do not have a control-plane endpoint", code: phases.CodeUsage},
+			says: "do not have a control-plane endpoint", code: faults.CodeUsage},
 		"Data": {data: good, change: func(m *apptest.EtcdMachine, _ *RestoreInput) { m.File("/var/lib/etcd/member/wal/0.wal", "", 0o600) },
-			says: "the data of a cluster", code: phases.CodeUnsafe},
+			says: "the data of a cluster", code: faults.CodeUnsafe},
 		"OtherCA": {data: good, change: func(m *apptest.EtcdMachine, _ *RestoreInput) { m.File(apptest.PKIDir+"/etcd/ca.crt", "another", 0o600) },
-			says: "not those of the cluster", code: phases.CodeUnsafe},
+			says: "not those of the cluster", code: faults.CodeUnsafe},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -13,9 +13,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -118,7 +119,7 @@ func TestRestoreWithAnotherPatchOfEtcd(t *testing.T) {
 		offline(s, "3.7.0-0")
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
-		_, err := Restore(ctx, s.app(), s.with(saved), func(string) {}, func(phases.Event) {
+		_, err := Restore(ctx, s.app(), s.with(saved), func(string) {}, func(workflow.Event) {
 			if nodefiles.Any(t.Context(), s.Host, apptest.EtcdManifest) {
 				interrupt()
 			}
@@ -139,6 +140,6 @@ func TestRestoreWithAnotherPatchOfEtcd(t *testing.T) {
 	inBubble(t, "OtherMinor", func(t *testing.T) {
 		s := controlPlane(t)
 		offline(s, "3.6.18-0")
-		s.checkRefused(s.rehearse, s.with(saved), phases.CodeUnsafe, repository+"3.7.5-0")
+		s.checkRefused(s.rehearse, s.with(saved), faults.CodeUnsafe, repository+"3.7.5-0")
 	})
 }

@@ -8,27 +8,28 @@ import (
 
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
-	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/etcdmember"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/datadir"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletunit"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/kubeletunit"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // restoreInPlace is a recovery of an etcd host that takes the new data from a snapshot. The host keeps its
 // certificates and its settings.
-func restoreInPlace(ctx context.Context, m *app.Machine, in RestoreInput, content *snapshot.Content, notify func(phases.Event)) (*Result, error) {
+func restoreInPlace(ctx context.Context, m *app.Machine, in RestoreInput, content *snapshot.Content, notify func(workflow.Event)) (*Result, error) {
 	if err := checkInPlace(ctx, m.Host, content); err != nil {
 		return nil, err
 	}
@@ -49,7 +50,7 @@ func restoreInPlace(ctx context.Context, m *app.Machine, in RestoreInput, conten
 		case err != nil:
 			return nil, err
 		case result.Quorum:
-			return nil, phases.CodeUnsafe.Fault("the other members of etcd run, so the snapshot was not restored", nil,
+			return nil, faults.CodeUnsafe.Fault("the other members of etcd run, so the snapshot was not restored", nil,
 				"stop them, and run the same command again")
 		case !resumes || in.DryRun:
 			return result, nil
@@ -60,7 +61,7 @@ func restoreInPlace(ctx context.Context, m *app.Machine, in RestoreInput, conten
 // checkInPlace returns why the snapshot cannot replace the data of this etcd host.
 func checkInPlace(ctx context.Context, machine host.Host, content *snapshot.Content) error {
 	if _, err := staticpod.Read(ctx, machine, config.ManifestsDir, roster.APIServer); err == nil {
-		return phases.CodeUsage.Fault("--force-new-cluster restores a snapshot only on an etcd host", nil,
+		return faults.CodeUsage.Fault("--force-new-cluster restores a snapshot only on an etcd host", nil,
 			"for a control plane, see: hactl help recovery.md go-back-to-a-snapshot")
 	}
 	saved, err := savedOfEtcdHosts(ctx, content)
@@ -79,7 +80,7 @@ func checkInPlace(ctx context.Context, machine host.Host, content *snapshot.Cont
 		return err
 	}
 	if !sharesKey(trusted, saved.ca) {
-		return phases.CodeUnsafe.Fault("the snapshot is of another etcd than this host's", errors.New("their CAs differ"),
+		return faults.CodeUnsafe.Fault("the snapshot is of another etcd than this host's", errors.New("their CAs differ"),
 			"use a snapshot of this cluster that is later than the last rotation of etcd's CA")
 	}
 	service := etcdhost.Task{Host: machine, Program: nodefiles.Program(ctx, machine, roster.Etcd, kubeletunit.ProgramDirs())}
@@ -116,7 +117,7 @@ func savedOfEtcdHosts(ctx context.Context, content *snapshot.Content) (*savedHos
 		return saved, nil
 	}
 	if err == nil {
-		err = phases.CodeUnsafe.Fault("the snapshot is not of a cluster with etcd hosts", originOf(ctx, content),
+		err = faults.CodeUnsafe.Fault("the snapshot is not of a cluster with etcd hosts", originOf(ctx, content),
 			"use one that was saved after etcd moved to its hosts")
 	}
 	return nil, err
@@ -171,7 +172,7 @@ func rehearseOnEtcdHost(ctx context.Context, a *app.App, in RestoreInput, conten
 		return err
 	}
 	r.recovery.OthersStop = true
-	if _, err := r.run(ctx, func(phases.Event) {}); err != nil {
+	if _, err := r.run(ctx, func(workflow.Event) {}); err != nil {
 		return err
 	}
 	return content.CheckSpaceAfterSave(ctx, a.Host, r.recovery.DataDir())

@@ -12,11 +12,11 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/internal/history"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
 )
 
 const serverManifest = config.ManifestsDir + "/kube-apiserver.yaml"
@@ -118,55 +118,55 @@ func TestRestoreInPlaceRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		saved  []byte
 		change func(*site)
-		code   phases.Code
+		code   faults.Code
 		says   string
 	}{
-		"Stacked":     {stackedSnapshot(t), func(*site) {}, phases.CodeUnsafe, "not of a cluster with etcd hosts"},
-		"AnotherEtcd": {other.saved, func(*site) {}, phases.CodeUnsafe, "of another etcd"},
-		"NoCA":        {own.saved, func(s *site) { s.Gone(apptest.PKIDir + "/etcd/ca.crt") }, phases.CodeFailed, "etcd/ca.crt"},
-		"OlderEtcd":   {own.saved, prints("/usr/bin/etcd", "etcd Version: 3.6.5\n", nil), phases.CodeUnsafe, "would run 3.6.5"},
-		"BrokenEtcd":  {own.saved, prints("/usr/bin/etcd", "", errBroken), phases.CodePreflight, "does not report its version"},
-		"NoSpace":     {own.saved, prints("df", full, nil), phases.CodeFailed, "has not enough space"},
-		"Expired":     {own.saved, func(*site) { time.Sleep(400 * 24 * time.Hour) }, phases.CodeUnsafe, "have expired"},
-		"HiddenUnit":  {own.saved, func(s *site) { s.unreadable = etcdmember.UnitFile }, phases.CodeFailed, "permission"},
+		"Stacked":     {stackedSnapshot(t), func(*site) {}, faults.CodeUnsafe, "not of a cluster with etcd hosts"},
+		"AnotherEtcd": {other.saved, func(*site) {}, faults.CodeUnsafe, "of another etcd"},
+		"NoCA":        {own.saved, func(s *site) { s.Gone(apptest.PKIDir + "/etcd/ca.crt") }, faults.CodeFailed, "etcd/ca.crt"},
+		"OlderEtcd":   {own.saved, prints("/usr/bin/etcd", "etcd Version: 3.6.5\n", nil), faults.CodeUnsafe, "would run 3.6.5"},
+		"BrokenEtcd":  {own.saved, prints("/usr/bin/etcd", "", errBroken), faults.CodePreflight, "does not report its version"},
+		"NoSpace":     {own.saved, prints("df", full, nil), faults.CodeFailed, "has not enough space"},
+		"Expired":     {own.saved, func(*site) { time.Sleep(400 * 24 * time.Hour) }, faults.CodeUnsafe, "have expired"},
+		"HiddenUnit":  {own.saved, func(s *site) { s.unreadable = etcdmember.UnitFile }, faults.CodeFailed, "permission"},
 		"ForeignUnit": {
-			own.saved, func(s *site) { s.File(etcdmember.UnitFile, "[Service]\n", 0o644) }, phases.CodeUnsafe, "hactl-etcd.service",
+			own.saved, func(s *site) { s.File(etcdmember.UnitFile, "[Service]\n", 0o644) }, faults.CodeUnsafe, "hactl-etcd.service",
 		},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			s := own.host(t)
 			in := s.inPlace(c.saved)
 			c.change(s)
-			s.checkRefused(s.rehearse, in, phases.CodeUnsafe, c.says)
+			s.checkRefused(s.rehearse, in, faults.CodeUnsafe, c.says)
 			s.checkRefused(s.restore, in, c.code, c.says)
 		})
 	}
 	inBubble(t, "ControlPlane", func(t *testing.T) {
 		s := controlPlane(t)
-		s.checkRefused(s.restore, s.inPlace(own.saved), phases.CodeUsage, "only on an etcd host")
+		s.checkRefused(s.restore, s.inPlace(own.saved), faults.CodeUsage, "only on an etcd host")
 	})
 	inBubble(t, "NoMember", func(t *testing.T) {
 		s := emptyHost(t)
-		s.checkRefused(s.restore, s.inPlace(own.saved), phases.CodeUsage, "no member of etcd")
+		s.checkRefused(s.restore, s.inPlace(own.saved), faults.CodeUsage, "no member of etcd")
 	})
 	inBubble(t, "NoName", func(t *testing.T) {
 		s := own.host(t)
 		s.base.Hostname = func() (string, error) { return "", errBroken }
-		s.checkRefused(s.restore, s.inPlace(own.saved), phases.CodeFailed, "broken")
+		s.checkRefused(s.restore, s.inPlace(own.saved), faults.CodeFailed, "broken")
 	})
 	inBubble(t, "OthersRun", func(t *testing.T) {
 		s := own.host(t)
 		s.othersAnswer = func() bool { return true }
-		s.checkRefused(s.restore, s.inPlace(own.saved), phases.CodeUnsafe, "the snapshot was not restored")
+		s.checkRefused(s.restore, s.inPlace(own.saved), faults.CodeUnsafe, "the snapshot was not restored")
 	})
 	inBubble(t, "OthersReturn", func(t *testing.T) {
 		s := own.host(t)
 		s.othersAnswer = s.isRunning
-		s.checkRefused(s.restore, s.inPlace(own.saved), phases.CodeUnsafe, "the snapshot was not restored")
+		s.checkRefused(s.restore, s.inPlace(own.saved), faults.CodeUnsafe, "the snapshot was not restored")
 	})
 }
 
-func (s *site) checkRefused(run func(RestoreInput) error, in RestoreInput, code phases.Code, says string) {
+func (s *site) checkRefused(run func(RestoreInput) error, in RestoreInput, code faults.Code, says string) {
 	s.T.Helper()
 	before := s.files()
 	if err := run(in); err == nil {
@@ -194,13 +194,13 @@ func TestRehearsalInPlace(t *testing.T) {
 	inBubble(t, "ControlPlane", func(t *testing.T) {
 		s := controlPlane(t)
 		s.must(s.rehearse(s.inPlace(own.saved)))
-		s.checkRefused(s.rehearse, s.inPlace(stacked), phases.CodeUnsafe, "not of a cluster with etcd hosts")
+		s.checkRefused(s.rehearse, s.inPlace(stacked), faults.CodeUnsafe, "not of a cluster with etcd hosts")
 	})
 	inBubble(t, "Encrypting", func(t *testing.T) {
 		const mounted = "    volumeMounts: [{name: keys, mountPath: /etc/kubernetes/enc}]\n  volumes: [{name: keys, hostPath: {path: /srv/keys}}]\n"
 		s := emptyNode(t)
 		s.File(serverManifest, apptest.SnapshotServer+mounted, 0o600)
-		s.checkRefused(s.rehearse, s.inPlace(own.saved), phases.CodeUnsafe, "/srv/keys/enc.yaml")
+		s.checkRefused(s.rehearse, s.inPlace(own.saved), faults.CodeUnsafe, "/srv/keys/enc.yaml")
 		s.File("/srv/keys/enc.yaml", "resources: [{resources: [secrets], providers: [{identity: {}}]}]\n", 0o600)
 		s.must(s.rehearse(s.inPlace(own.saved)))
 	})

@@ -11,26 +11,26 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/s3"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/s3"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // openSnapshot opens the snapshot and checks who saved it. Its author chooses the pods and
 // files of this machine, and anyone can encrypt for a public key.
-func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(phases.Event)) (_ *snapshot.Content, byPassphrase bool, _ error) {
+func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(workflow.Event)) (_ *snapshot.Content, byPassphrase bool, _ error) {
 	key := sealed.Key{Identities: in.Identities, Encrypted: in.Encrypted}
 	if in.Passphrase != nil {
 		key.Passphrase = func() (config.Secret, error) { byPassphrase = true; return in.Passphrase() }
 	}
 	name, _ := a.Hostname() // only to prefer a node
-	ctx = phases.Reporting(ctx, "snapshot", notify, a.Now)
+	ctx = workflow.Reporting(ctx, "snapshot", notify, a.Now)
 	content, err := snapshot.OpenAny(ctx, a.Host, in.File, key, cmp.Or(in.Config.Node.Name, strings.ToLower(name)))
 	if err != nil {
 		return nil, false, err
@@ -38,7 +38,7 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 	hasCert, hasKey := content.Authority(in.Pins)
 	switch {
 	case content.DatabaseOnly && len(in.Pins) > 0:
-		err = phases.CodeUnsafe.Fault(in.File+" is a file of etcdctl, which cannot show who saved it", nil,
+		err = faults.CodeUnsafe.Fault(in.File+" is a file of etcdctl, which cannot show who saved it", nil,
 			"if nobody else could write the file, leave out --ca-cert-hash")
 	case content.DatabaseOnly:
 		notify(a.Warning(in.File + " is a file of etcdctl: the certificates and keys are this machine's, " +
@@ -48,14 +48,14 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 			"to check that your cluster saved it: --ca-cert-hash sha256:…"))
 	case len(in.Pins) == 0:
 	case !hasCert:
-		err = phases.CodeUnsafe.Fault(in.File+" is not of the cluster that --ca-cert-hash names", originOf(ctx, content)).With(
-			nodeinfo.Say("compare the hash with that in a join command of the cluster"),
-			nodeinfo.Here.Run("if it is right, use another snapshot", "hactl etcd snapshot list"))
+		err = faults.CodeUnsafe.Fault(in.File+" is not of the cluster that --ca-cert-hash names", originOf(ctx, content)).With(
+			faults.Say("compare the hash with that in a join command of the cluster"),
+			faults.Here.Run("if it is right, use another snapshot", "hactl etcd snapshot list"))
 	case !hasKey && !byPassphrase:
-		err = phases.CodeUnsafe.Fault(in.File+" does not show that a node of the cluster saved it",
+		err = faults.CodeUnsafe.Fault(in.File+" does not show that a node of the cluster saved it",
 			errors.New("it has the CA's certificate, which is public, but not the CA's key")).With(
-			nodeinfo.Here.Run("use a snapshot of a node that has the key", "hactl etcd snapshot list"),
-			nodeinfo.Say("if no node has it, and nobody else could write the file, leave out --ca-cert-hash"))
+			faults.Here.Run("use a snapshot of a node that has the key", "hactl etcd snapshot list"),
+			faults.Say("if no node has it, and nobody else could write the file, leave out --ca-cert-hash"))
 	}
 	if err != nil {
 		content.Close()
@@ -108,7 +108,7 @@ func (o origin) Error() string {
 }
 
 // placesNote lists, for the confirmation, the files that the snapshot puts in unusual places.
-func placesNote(b *bundle.Bundle, ofKubelet []host.Content) (note string) {
+func placesNote(b *certarchive.Bundle, ofKubelet []host.Content) (note string) {
 	paths := b.Paths()
 	for _, f := range ofKubelet {
 		if path.Dir(f.Path) != config.KubeletDir {

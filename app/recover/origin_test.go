@@ -12,8 +12,8 @@ import (
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // rehearse runs a restore of the archive as a dry run on an empty machine.
@@ -22,7 +22,7 @@ func rehearse(t *testing.T, data []byte, in RestoreInput) (*RestoreResult, *appt
 	w.Balancer = func(context.Context) (net.Conn, error) { return nil, apptest.RefusedDial() }
 	w.File("/saved", string(data), 0o600)
 	in.File, in.Config, in.DryRun = "/saved", cmp.Or(in.Config, config.NewInit()), true
-	r, err := Restore(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(e phases.Event) {
+	r, err := Restore(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(e workflow.Event) {
 		log.Events = append(log.Events, e)
 	})
 	result, _ := r.(*RestoreResult)

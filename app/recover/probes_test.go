@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 func TestRecoveryEndsAlthoughItsProbesAreRefused(t *testing.T) {
@@ -21,8 +21,8 @@ func TestRecoveryEndsAlthoughItsProbesAreRefused(t *testing.T) {
 			return healthy(ctx, url)
 		}
 		s.must(recovery())
-		warns := func(e phases.Event) bool {
-			return e.Kind == phases.Warning && strings.Contains(e.Reason, "its probes are refused")
+		warns := func(e workflow.Event) bool {
+			return e.Kind == workflow.Warning && strings.Contains(e.Reason, "its probes are refused")
 		}
 		if !slices.ContainsFunc(s.Events, warns) {
 			s.T.Error("it has not warned")

@@ -25,15 +25,15 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/recovery"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/recovery"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -48,7 +48,7 @@ func check(t *testing.T, err error) {
 // caller puts the objects of the database into the API.
 func restoreOn(w *apptest.World, data []byte, c *config.Init) *apptest.Log {
 	t, ctx, log := w.T, w.T.Context(), &apptest.Log{}
-	notify := func(e phases.Event) { log.Events = append(log.Events, e) }
+	notify := func(e workflow.Event) { log.Events = append(log.Events, e) }
 	w.Balancer = func(context.Context) (net.Conn, error) { return nil, apptest.RefusedDial() }
 	w.File("/saved", string(data), 0o600)
 	content, err := snapshot.Open(ctx, w.Host, "/saved", sealed.Key{})
@@ -61,7 +61,7 @@ func restoreOn(w *apptest.World, data []byte, c *config.Init) *apptest.Log {
 	defer r.PKI.Keys.Close()
 	defer r.Endpoint.Stop()
 	r.data.Restore = func(ctx context.Context, to database.Dirs) error { return w.Host.Mkdir(ctx, to.Data+"/member", 0o700) }
-	check(t, phases.Run(ctx, bootstrap.Configured(restorePhases(), &r.NodeTasks, nil), r, phases.Options{Notify: notify, Now: m.Now}))
+	check(t, workflow.Run(ctx, bootstrap.Configured(restorePhases(), &r.NodeTasks, nil), r, workflow.Options{Notify: notify, Now: m.Now}))
 	return log
 }
 

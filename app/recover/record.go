@@ -8,16 +8,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
-	"github.com/hactl/hactl/app/internal/datadir"
-	"github.com/hactl/hactl/app/internal/olddata"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/history"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/datadir"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/etcd/olddata"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // recorder writes the record of a recovery on this machine.
@@ -38,7 +37,7 @@ func (r recorder) record(ctx context.Context, member string, own, made database.
 		return nil
 	}
 	earlier, _ := r.clusterID(ctx, own) // a snapshot may replace damaged data
-	record := nodeinfo.RecoveryRecord{
+	record := history.RecoveryRecord{
 		ClusterID: id, Time: r.machine.Now().UTC(), Replaces: append(olddata.ClusterIDs(ctx, r.machine.Host, own.Data), earlier),
 	}
 	if r.content == nil {
@@ -62,19 +61,19 @@ func (r recorder) restore(ctx context.Context, member, peerURL, dataDir string, 
 // recordLoad notes that an SQL datastore has the snapshot now. The cluster works without that, so it only warns.
 func (r recorder) recordLoad(ctx context.Context) {
 	if err := history.Append(ctx, r.machine.Host, history.DatabaseRestore(r.content.Time, r.machine.Now()), nil); err != nil {
-		phases.Warn(ctx, "the name latest may still mean a snapshot of the data that is given up: "+err.Error())
+		workflow.Warn(ctx, "the name latest may still mean a snapshot of the data that is given up: "+err.Error())
 	}
 }
 
 // run returns the recovery of hactl cluster of which this one is a step, or nil.
-func (r recorder) run(ctx context.Context) *nodeinfo.Recovery {
+func (r recorder) run(ctx context.Context) *history.Recovery {
 	run := history.ReadRecovery(ctx, r.machine.Host)
-	if run == nil || run.Kind == nodeinfo.Rollback {
+	if run == nil || run.Kind == history.Rollback {
 		return nil
 	}
 	file := ""
 	if run.Snapshot != "" {
-		file = nodeinfo.RecoverySnapshot
+		file = history.RecoverySnapshot
 	}
 	if r.file != file {
 		return nil
@@ -94,7 +93,7 @@ func (r recorder) clusterID(ctx context.Context, dirs database.Dirs) (string, er
 // share copies the record into the new etcd, for the hosts that join it. The cluster works without that, so it only warns.
 func (r recorder) share(ctx context.Context) {
 	if err := r.tryShare(ctx); err != nil && ctx.Err() == nil {
-		phases.Warn(ctx, "hosts that join will not know of this recovery: "+err.Error())
+		workflow.Warn(ctx, "hosts that join will not know of this recovery: "+err.Error())
 	}
 }
 
@@ -122,7 +121,7 @@ func (r recorder) tryShare(ctx context.Context) error {
 }
 
 // sharing returns the last phase of a recovery, which first shares the record.
-func sharing[T any](finish phases.Phase[T], of func(*T) *recorder) phases.Phase[T] {
+func sharing[T any](finish workflow.Phase[T], of func(*T) *recorder) workflow.Phase[T] {
 	apply := finish.Apply
 	finish.Apply = func(ctx context.Context, task *T) error {
 		if r := of(task); r.machine.Files == nil { // a dry run has made no data

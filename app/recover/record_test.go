@@ -14,10 +14,9 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/internal/history"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 const notShared = "will not know of this recovery"
@@ -26,7 +25,7 @@ const notShared = "will not know of this recovery"
 func sumOf(saved []byte) string { return strings.TrimSpace(string(saved[len(saved)-65:])) }
 
 // checkRecord fails unless the cluster has started with this record on the disk, and has it in etcd now.
-func (s *site) checkRecord(want nodeinfo.RecoveryRecord) {
+func (s *site) checkRecord(want history.RecoveryRecord) {
 	s.T.Helper()
 	got := s.atStart[history.FormatID(s.clusterID())]
 	if diff := cmp.Diff(history.Records{want}, got, cmpopts.IgnoreFields(want, "Time", "SnapshotTime")); diff != "" {
@@ -54,7 +53,7 @@ func TestEachRecoveryIsRecorded(t *testing.T) {
 			return s.restore(in)
 		}
 	}
-	type record = nodeinfo.RecoveryRecord
+	type record = history.RecoveryRecord
 	for name, c := range map[string]struct {
 		site func(*testing.T) *site
 		run  func(*site, Input) error
@@ -84,23 +83,23 @@ func TestRecordOfAClusterRecovery(t *testing.T) {
 	own, began := newHosted(t, "3.7.0"), time.Date(2026, 11, 21, 3, 0, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
 		reason         string
-		kind           nodeinfo.RecoveryKind
+		kind           history.RecoveryKind
 		snapshot, file string
 		isStep         bool
 	}{
-		"OwnData":       {"both keep the member's data", nodeinfo.LostQuorum, "", "", true},
-		"ItsSnapshot":   {"hactl cluster has put the file there", nodeinfo.GoingBack, "abc", nodeinfo.RecoverySnapshot, true},
-		"OtherSnapshot": {"the user restores another file", nodeinfo.GoingBack, "abc", savedFile, false},
-		"NoSnapshot":    {"the user keeps the member's data instead", nodeinfo.GoingBack, "abc", "", false},
-		"ASnapshot":     {"the user restores a file instead", nodeinfo.LostQuorum, "", nodeinfo.RecoverySnapshot, false},
-		"Rollback":      {"it makes no cluster", nodeinfo.Rollback, "", "", false},
+		"OwnData":       {"both keep the member's data", history.LostQuorum, "", "", true},
+		"ItsSnapshot":   {"hactl cluster has put the file there", history.GoingBack, "abc", history.RecoverySnapshot, true},
+		"OtherSnapshot": {"the user restores another file", history.GoingBack, "abc", savedFile, false},
+		"NoSnapshot":    {"the user keeps the member's data instead", history.GoingBack, "abc", "", false},
+		"ASnapshot":     {"the user restores a file instead", history.LostQuorum, "", history.RecoverySnapshot, false},
+		"Rollback":      {"it makes no cluster", history.Rollback, "", "", false},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			s := own.host(t)
-			run, err := json.Marshal(nodeinfo.Recovery{Kind: c.kind, Began: began, Snapshot: c.snapshot, Replaces: []string{"f"}, Saved: []string{"given-up"}})
+			run, err := json.Marshal(history.Recovery{Kind: c.kind, Began: began, Snapshot: c.snapshot, Replaces: []string{"f"}, Saved: []string{"given-up"}})
 			s.must(err)
-			s.File(nodeinfo.RecoveryFile, string(run), 0o600)
-			want := nodeinfo.RecoveryRecord{ClusterID: "a1", Replaces: []string{"a0"}, Member: "etcd-1"}
+			s.File(history.RecoveryFile, string(run), 0o600)
+			want := history.RecoveryRecord{ClusterID: "a1", Replaces: []string{"a0"}, Member: "etcd-1"}
 			if c.file == "" {
 				s.must(s.recover(Input{}))
 			} else {
@@ -181,7 +180,7 @@ func TestSharingTheRecord(t *testing.T) {
 			t.Errorf("without access to the data: %v", err)
 		}
 		s.File(etcdmember.UnitFile, "[Service]\n", 0o644)
-		if _, isFault := errors.AsType[*phases.Fault](share(s)); !isFault {
+		if _, isFault := errors.AsType[*faults.Fault](share(s)); !isFault {
 			t.Error("a foreign unit is no failure")
 		}
 	})

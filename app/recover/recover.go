@@ -11,22 +11,23 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/ready"
-	"github.com/hactl/hactl/phases/recovery"
-	"github.com/hactl/hactl/phases/removal"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/datadir"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/controlplane/ready"
+	"github.com/hactl/hactl/phases/etcd/etcdhost"
+	"github.com/hactl/hactl/phases/etcd/recovery"
+	"github.com/hactl/hactl/phases/node/removal"
 )
 
 // recoveryPatience is how long the other members of etcd may take to answer before they are
@@ -53,13 +54,13 @@ type Recovering struct {
 }
 
 // Phases is recover, from top to bottom.
-func Phases() []phases.Phase[Recovering] {
+func Phases() []workflow.Phase[Recovering] {
 	data := func(r *Recovering) *recovery.Task { return &r.recovery }
-	var list []phases.Phase[Recovering]
+	var list []workflow.Phase[Recovering]
 	for _, p := range recovery.Phases() {
-		list = append(list, phases.Lift(p, data))
+		list = append(list, workflow.Lift(p, data))
 	}
-	wait := phases.Lift(ready.Phase(), func(r *Recovering) *ready.Task { return &r.ready })
+	wait := workflow.Lift(ready.Phase(), func(r *Recovering) *ready.Task { return &r.ready })
 	wait.Skip = func(r *Recovering) string {
 		if r.recovery.DryRun {
 			return r.recovery.Done()
@@ -68,12 +69,12 @@ func Phases() []phases.Phase[Recovering] {
 	}
 	keepsNodes := func(r *Recovering) string { return cmp.Or(r.recovery.Done(), r.host()) }
 	pods := removal.PodsPhase(func(r *Recovering) kube.API { return r.ready.API }, keepsNodes, app.RemovalAPILimit)
-	return append(list, wait, phases.Phase[Recovering]{
+	return append(list, wait, workflow.Phase[Recovering]{
 		Name: "remove-nodes", Title: "remove the Nodes of the lost control planes",
 		Writes: []string{"Nodes of the other control planes, and their Leases"},
 		Skip:   keepsNodes,
 		Apply:  removeLost,
-	}, pods, sharing(phases.Lift(recovery.FinishPhase(), data), func(r *Recovering) *recorder { return &r.recorder }))
+	}, pods, sharing(workflow.Lift(recovery.FinishPhase(), data), func(r *Recovering) *recorder { return &r.recorder }))
 }
 
 // host returns why there is no control plane, "" if there is one.
@@ -98,16 +99,16 @@ func removeLost(ctx context.Context, r *Recovering) error {
 			continue
 		}
 		t := &removal.Task{API: r.ready.API, Name: n.Name, Here: []string{r.recovery.Name}, Silent: true, APILimit: app.RemovalAPILimit}
-		running.Go(func() { errs[i] = phases.Run(ctx, removal.Phases(), t, phases.Options{Now: r.recovery.Now}) })
+		running.Go(func() { errs[i] = workflow.Run(ctx, removal.Phases(), t, workflow.Options{Now: r.recovery.Now}) })
 	}
 	running.Wait()
 	for i, n := range nodes {
-		var alive *phases.Fault
+		var alive *faults.Fault
 		switch err := errs[i]; {
 		case n.Name == r.recovery.Name:
 		case err == nil:
 			r.result.Removed = append(r.result.Removed, n.Name)
-		case errors.As(err, &alive) && alive.Code() == phases.CodeUnsafe:
+		case errors.As(err, &alive) && alive.Code() == faults.CodeUnsafe:
 			r.result.Running = append(r.result.Running, n.Name)
 		default:
 			return err
@@ -118,7 +119,7 @@ func removeLost(ctx context.Context, r *Recovering) error {
 
 // Recover brings back a cluster whose etcd has lost its quorum. Title gets the title of the
 // run, notify its events.
-func Recover(ctx context.Context, a *app.App, in Input, title func(string), notify func(phases.Event)) (*Result, error) {
+func Recover(ctx context.Context, a *app.App, in Input, title func(string), notify func(workflow.Event)) (*Result, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl recover")
 	if err != nil {
 		return nil, err
@@ -139,13 +140,13 @@ func Recover(ctx context.Context, a *app.App, in Input, title func(string), noti
 	return result, err
 }
 
-func (r *Recovering) run(ctx context.Context, notify func(phases.Event)) (*Result, error) {
+func (r *Recovering) run(ctx context.Context, notify func(workflow.Event)) (*Result, error) {
 	list := Phases()
 	t := &r.recovery
-	if err := phases.Run(ctx, list, r, phases.Options{Notify: app.Visible(list, notify), Now: t.Now}); err != nil {
+	if err := workflow.Run(ctx, list, r, workflow.Options{Notify: app.Visible(list, notify), Now: t.Now}); err != nil {
 		return nil, err
 	}
-	r.ready.WarnOfProbes(phases.Reporting(ctx, "probes", notify, t.Now))
+	r.ready.WarnOfProbes(workflow.Reporting(ctx, "probes", notify, t.Now))
 	r.result.Node, r.result.Problem, r.result.Plan, r.result.Quorum, r.result.Backup, r.result.DryRun = t.Name, t.Problem, t.Plan, t.Quorum, t.Backup, t.DryRun
 	if t.DryRun {
 		r.result.plan = t.Text()
@@ -228,7 +229,7 @@ func (r *Recovering) recording(makeData rebuild) rebuild {
 
 // NeedsYes is the error of a recovery that has to ask and cannot.
 func NeedsYes() error {
-	return phases.CodeUsage.Fault("a recovery gives up the other members of etcd, so it asks first", errors.New("no terminal to ask on"),
+	return faults.CodeUsage.Fault("a recovery gives up the other members of etcd, so it asks first", errors.New("no terminal to ask on"),
 		"run it on a terminal, or agree in advance: --yes", "to see only what it would do: --dry-run")
 }
 

@@ -14,11 +14,11 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
-	"github.com/hactl/hactl/phases/ready"
-	"github.com/hactl/hactl/phases/recovery"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/phases/controlplane/ready"
+	"github.com/hactl/hactl/phases/etcd/recovery"
 )
 
 // TestRecoverNodes: the old data says that all nodes are ready. Only those whose kubelets
@@ -71,7 +71,7 @@ func TestRecoverNodes(t *testing.T) {
 func TestRecoverWorker(t *testing.T) {
 	w := apptest.NewWorld(t)
 	_, err := Recover(t.Context(), &app.App{Ports: w.Ports()}, Input{}, func(string) {}, apptest.Silent)
-	if x := app.Explain(err); x.Code != phases.CodeUsage || !strings.Contains(x.What, "no member of etcd") {
+	if x := app.Explain(err); x.Code != faults.CodeUsage || !strings.Contains(x.What, "no member of etcd") {
 		t.Errorf("%+v", x)
 	}
 }

@@ -11,16 +11,17 @@ import (
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/recovery"
-	"github.com/hactl/hactl/phases/rotateca"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/rotateca"
+	"github.com/hactl/hactl/phases/etcd/recovery"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // Replaced is the cluster that a snapshot is to replace.
@@ -42,9 +43,9 @@ type Rehearsed struct {
 
 // Rehearse returns why Restore would refuse a snapshot as that of a control plane, once this machine is
 // reset. It only pulls the images that the restore needs, so a caller runs it before it gives up any data or keys.
-func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, notify func(phases.Event)) (*Rehearsed, error) {
-	quiet := func(e phases.Event) {
-		if e.Kind != phases.Warning { // the restore gives these
+func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, notify func(workflow.Event)) (*Rehearsed, error) {
+	quiet := func(e workflow.Event) {
+		if e.Kind != workflow.Warning { // the restore gives these
 			notify(e)
 		}
 	}
@@ -53,7 +54,7 @@ func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, no
 		return nil, asRefusal(asBadInput(err))
 	}
 	defer content.Close()
-	if err := old.checkOrigin(phases.Reporting(ctx, "snapshot", notify, a.Now), a.Host, content, byPassphrase); err != nil {
+	if err := old.checkOrigin(workflow.Reporting(ctx, "snapshot", notify, a.Now), a.Host, content, byPassphrase); err != nil {
 		return nil, err
 	}
 	result := &Rehearsed{}
@@ -72,8 +73,8 @@ func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, no
 // asBadInput gives the fault of a key that does not fit the exit code of a wrong argument.
 func asBadInput(err error) error {
 	wrongKey := errors.Is(err, sealed.ErrWrongPassphrase) || errors.Is(err, sealed.ErrWrongIdentity)
-	if fault, is := errors.AsType[*phases.Fault](err); is && wrongKey {
-		fault.Exit = phases.CodeUsage
+	if fault, is := errors.AsType[*faults.Fault](err); is && wrongKey {
+		fault.Exit = faults.CodeUsage
 	}
 	return err
 }
@@ -85,39 +86,39 @@ func (old Replaced) checkOrigin(ctx context.Context, machine host.Host, content 
 	if len(old.CAs) == 0 || saved.ca == "" { // rehearse refuses a snapshot without a CA
 		return nil
 	}
-	fixes := []nodeinfo.Action{
-		nodeinfo.Here.Run("use a snapshot of these hosts", "hactl etcd snapshot list"),
-		nodeinfo.Say("or, if it is to replace their cluster, add: --allow-other-cluster"),
+	fixes := []faults.Action{
+		faults.Here.Run("use a snapshot of these hosts", "hactl etcd snapshot list"),
+		faults.Say("or, if it is to replace their cluster, add: --allow-other-cluster"),
 	}
 	own := readOrigin(ctx, machine)
 	if !slices.Contains(old.CAs, saved.ca) && slices.Contains(rotateca.Lineage(ctx, machine, own.certDir), saved.ca) {
-		return phases.CodeUnsafe.Fault("the CA has been rotated since the snapshot, so the workers could not follow it", saved).With(
-			fixes[0], nodeinfo.Say("or, to make the earlier keys valid again and let all workers join again, add: --allow-other-cluster"))
+		return faults.CodeUnsafe.Fault("the CA has been rotated since the snapshot, so the workers could not follow it", saved).With(
+			fixes[0], faults.Say("or, to make the earlier keys valid again and let all workers join again, add: --allow-other-cluster"))
 	}
 	if !slices.Contains(old.CAs, saved.ca) {
-		return phases.CodeUnsafe.Fault("the snapshot is of another cluster than the hosts, whose CA is "+textfile.Foreign(old.CAs[0]), saved).With(fixes...)
+		return faults.CodeUnsafe.Fault("the snapshot is of another cluster than the hosts, whose CA is "+textfile.Foreign(old.CAs[0]), saved).With(fixes...)
 	}
 	// The CA's certificate is public. With an external CA, no snapshot can show more.
 	if _, hasKey := content.Authority([]string{saved.ca}); own.hasKey && !hasKey && !byPassphrase {
-		return phases.CodeUnsafe.Fault("the snapshot does not show that a control plane of these hosts saved it",
+		return faults.CodeUnsafe.Fault("the snapshot does not show that a control plane of these hosts saved it",
 			errors.New("it has the CA's certificate, which is public, but not the CA's key")).With(fixes...)
 	}
 	if own.ca != "" && own.ca != saved.ca {
-		phases.Warn(ctx, "the CA has been rotated since this snapshot: the earlier keys are valid again, and workers must join again")
+		workflow.Warn(ctx, "the CA has been rotated since this snapshot: the earlier keys are valid again, and workers must join again")
 	}
 	return nil
 }
 
 // rehearse has the checks of a restore on a control plane, and returns the inventory of what that restores.
 func (old Replaced) rehearse(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content,
-	notify func(phases.Event),
+	notify func(workflow.Event),
 ) (*nodeinfo.Inventory, error) {
 	ofHost, err := openSavedHost(ctx, content)
 	if err != nil {
 		return nil, err
 	}
 	if ofHost != nil {
-		return nil, phases.CodeUsage.Fault("the snapshot is of an etcd that has hosts of its own, so it cannot bring back a control plane",
+		return nil, faults.CodeUsage.Fault("the snapshot is of an etcd that has hosts of its own, so it cannot bring back a control plane",
 			originOf(ctx, content), "use one that was saved with stacked etcd; for etcd hosts, see: hactl help recovery.md")
 	}
 	saved, err := openSaved(ctx, content)
@@ -139,7 +140,7 @@ func (old Replaced) rehearse(ctx context.Context, a *app.App, in RestoreInput, c
 
 // check first judges the snapshot as for an empty machine. It judges this machine only if that has its software: a new one
 // may yet have to get its runtime, its mirrors or a bundle.
-func (old Replaced) check(ctx context.Context, a *app.App, in RestoreInput, saved *savedCluster, notify func(phases.Event)) error {
+func (old Replaced) check(ctx context.Context, a *app.App, in RestoreInput, saved *savedCluster, notify func(workflow.Event)) error {
 	given := *in.Config // plan completes it
 	ports := a.Ports
 	ports.Host = host.NewMemory()
@@ -154,7 +155,7 @@ func (old Replaced) check(ctx context.Context, a *app.App, in RestoreInput, save
 		return nil // the cluster that answers, and the space that is taken, may be its own
 	}
 	if saved.content.DatabaseOnly && nodefiles.Any(ctx, a.Host, path.Join(data.DataDir, "member")) {
-		return phases.CodeUnsafe.Fault("a file of etcdctl has no certificates or keys, and a reset would take those of this machine", nil,
+		return faults.CodeUnsafe.Fault("a file of etcdctl has no certificates or keys, and a reset would take those of this machine", nil,
 			"use a snapshot of hactl, or follow these steps: hactl help recovery.md")
 	}
 	data.Servers = old.notStopping(saved, cmp.Or(in.Config.Local.Port, config.DefaultBindPort))

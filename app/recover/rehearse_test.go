@@ -15,8 +15,8 @@ import (
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func hashOfCA(w *apptest.World) string {
@@ -89,7 +89,7 @@ func TestRehearsalRefusesBeforeAReset(t *testing.T) {
 				continue
 			}
 			x := app.Explain(err)
-			if x.Code != phases.CodeUnsafe && x.Code != phases.CodeUsage || !wrongInput && !strings.Contains(x.What+x.Why, c.refusal) {
+			if x.Code != faults.CodeUnsafe && x.Code != faults.CodeUsage || !wrongInput && !strings.Contains(x.What+x.Why, c.refusal) {
 				t.Errorf("seed %d: got %+v, want %q", seed, x, c.refusal)
 			}
 		}

@@ -13,18 +13,18 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -80,11 +80,11 @@ func openSaved(ctx context.Context, content *snapshot.Content) (s *savedCluster,
 }
 
 // savedConfig returns the configuration of the saved cluster for this node.
-func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *savedCluster, notify func(phases.Event)) (*config.Init, error) {
+func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *savedCluster, notify func(workflow.Event)) (*config.Init, error) {
 	was, err := netip.ParseAddrPort(strings.TrimPrefix(staticpods.ServerURL(ctx, saved.node), "https://"))
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("the snapshot is not of a control plane", nil).With(
-			nodeinfo.Here.Run("use one that a control plane has saved", "hactl etcd snapshot list"))
+		return nil, faults.CodeUsage.Fault("the snapshot is not of a control plane", nil).With(
+			faults.Here.Run("use one that a control plane has saved", "hactl etcd snapshot list"))
 	}
 	saved.address = was.Addr()
 	if saved.own, err = m.Addresses(); err != nil {
@@ -155,7 +155,7 @@ func checkEndpoint(c *config.Init, saved *savedCluster) error {
 		if !slices.Contains(roster.Addresses(&n), endpoint.Host) || slices.ContainsFunc(saved.own, func(p netip.Prefix) bool { return p.Addr().String() == endpoint.Host }) {
 			continue
 		}
-		return phases.CodeUsage.Fault(fmt.Sprintf("the endpoint of the cluster, %s, was the address of %s, and this machine does not have it", endpoint, n.Name), nil,
+		return faults.CodeUsage.Fault(fmt.Sprintf("the endpoint of the cluster, %s, was the address of %s, and this machine does not have it", endpoint, n.Name), nil,
 			"give this machine that address, so that all nodes find the cluster again",
 			"or choose another endpoint, and let the workers join again: --control-plane-endpoint ADDRESS:PORT")
 	}
@@ -164,7 +164,7 @@ func checkEndpoint(c *config.Init, saved *savedCluster) error {
 
 // keepManual adds the flags to the configuration that users have added to the saved
 // manifests by hand, and the volumes that these need.
-func keepManual(ctx context.Context, m *app.Machine, c *config.Init, saved *savedCluster, notify func(phases.Event)) error {
+func keepManual(ctx context.Context, m *app.Machine, c *config.Init, saved *savedCluster, notify func(workflow.Event)) error {
 	was, err := nodefiles.Cluster(ctx, saved.node, c.Cluster.CertificatesDir)
 	if err != nil {
 		return err

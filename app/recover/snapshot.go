@@ -14,23 +14,23 @@ import (
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/controlplane/flagcheck"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/bundle"
-	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/recovery"
-	"github.com/hactl/hactl/phases/removal"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/startup"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/certarchive"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/recovery"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/node/kubelet"
+	"github.com/hactl/hactl/phases/node/removal"
 )
 
 // RestoreInput is what Restore needs from its caller.
@@ -59,7 +59,7 @@ type RestoreInput struct {
 type Restoring struct {
 	*bootstrap.Initial
 	machine  *app.Machine
-	files    bundle.Import
+	files    certarchive.Import
 	data     recovery.Snapshot
 	node     recovery.SavedNode
 	kept     recovery.SavedFiles
@@ -68,42 +68,42 @@ type Restoring struct {
 }
 
 // restorePhases is recover with a snapshot, from top to bottom.
-func restorePhases() []phases.Phase[Restoring] {
+func restorePhases() []workflow.Phase[Restoring] {
 	data := func(r *Restoring) *recovery.Snapshot { return &r.data }
 	node := func(r *Restoring) *recovery.SavedNode { return &r.node }
 	kept := func(r *Restoring) *recovery.SavedFiles { return &r.kept }
-	var list []phases.Phase[Restoring]
+	var list []workflow.Phase[Restoring]
 	for _, p := range bootstrap.InitPhases() {
-		p := phases.Lift(p, func(r *Restoring) *bootstrap.Initial { return r.Initial })
+		p := workflow.Lift(p, func(r *Restoring) *bootstrap.Initial { return r.Initial })
 		switch p.Name {
 		case preflight.InitPhase().Name:
 			list = append(list, checkPhases()...)
 			continue
 		case claim.JournalPhase().Name:
-			list = append(list, phases.Lift(recovery.ConfirmPhase(), data))
+			list = append(list, workflow.Lift(recovery.ConfirmPhase(), data))
 		case pki.Phase().Name:
-			files := phases.Lift(bundle.InstallPhase(), func(r *Restoring) *bundle.Import { return &r.files })
-			list = append(list, phases.Lift(recovery.SavedDirectoriesPhase(), kept), files,
-				phases.Lift(recovery.DirectoriesPhase(), node), phases.Lift(recovery.RestorePhase(), data))
+			files := workflow.Lift(certarchive.InstallPhase(), func(r *Restoring) *certarchive.Import { return &r.files })
+			list = append(list, workflow.Lift(recovery.SavedDirectoriesPhase(), kept), files,
+				workflow.Lift(recovery.DirectoriesPhase(), node), workflow.Lift(recovery.RestorePhase(), data))
 		case publish.ConfigPhase().Name:
 			keepStoredConfig(p.Phases)
 		case kubelet.StartPhase().Name:
-			restore := phases.Lift(recovery.SavedKubeletPhase(), kept)
+			restore := workflow.Lift(recovery.SavedKubeletPhase(), kept)
 			restore.Skip = skipIf(func(s *savedCluster) bool { return !s.hasKubelet }, "the snapshot does not have them")
 			p.Skip = skipIf(func(s *savedCluster) bool { return s.hasKubelet }, "it has its saved settings")
-			list = append(list, phases.Lift(recovery.SavedFilesPhase(), kept), restore)
+			list = append(list, workflow.Lift(recovery.SavedFilesPhase(), kept), restore)
 		case autosnapshot.PhaseName:
-			p = phases.Lift(autosnapshot.FollowPhase(), func(r *Restoring) *autosnapshot.Setup { return &r.Snapshots })
+			p = workflow.Lift(autosnapshot.FollowPhase(), func(r *Restoring) *autosnapshot.Setup { return &r.Snapshots })
 		case addons.Phase().Name:
-			p.Phases = []phases.Phase[Restoring]{phases.Lift(recovery.ProxyPhase(), node)}
+			p.Phases = []workflow.Phase[Restoring]{workflow.Lift(recovery.ProxyPhase(), node)}
 			p.Skip = skipIf(func(s *savedCluster) bool { return !s.moved }, "the database has them")
 		}
 		list = append(list, p)
 	}
 	pods := removal.PodsPhase(func(r *Restoring) kube.API { return r.node.API }, nil, app.RemovalAPILimit)
 	pods.Hidden = true
-	return append(list, phases.Lift(recovery.LabelsPhase(), node), pods, phases.Lift(recovery.PodNetworkPhase(), node),
-		sharing(phases.Lift(recovery.RestoredPhase(), data), func(r *Restoring) *recorder { return &r.recorder }))
+	return append(list, workflow.Lift(recovery.LabelsPhase(), node), pods, workflow.Lift(recovery.PodNetworkPhase(), node),
+		sharing(workflow.Lift(recovery.RestoredPhase(), data), func(r *Restoring) *recorder { return &r.recorder }))
 }
 
 func skipIf(holds func(*savedCluster) bool, reason string) func(*Restoring) string {
@@ -116,7 +116,7 @@ func skipIf(holds func(*savedCluster) bool, reason string) func(*Restoring) stri
 }
 
 // keepStoredConfig skips the uploads that could only lose settings of the database.
-func keepStoredConfig(uploads []phases.Phase[Restoring]) {
+func keepStoredConfig(uploads []workflow.Phase[Restoring]) {
 	const reason = "the database has it"
 	for i := range uploads {
 		switch p, usual := &uploads[i], uploads[i].Skip; p.Name {
@@ -140,7 +140,7 @@ func (r *Restoring) withFiles(ctx context.Context, do func() error) error {
 	real, files := r.machine.Host, r.files
 	overlay := host.NewOverlay(real)
 	files.Host = overlay
-	if err := phases.Run(ctx, []phases.Phase[bundle.Import]{bundle.InstallPhase()}, &files, phases.Options{Now: r.machine.Now}); err != nil {
+	if err := workflow.Run(ctx, []workflow.Phase[certarchive.Import]{certarchive.InstallPhase()}, &files, workflow.Options{Now: r.machine.Now}); err != nil {
 		return app.WithoutPhase(err)
 	}
 	r.machine.Host = overlay
@@ -157,7 +157,7 @@ type Restored interface {
 
 // Restore brings back the cluster of a snapshot on this machine, which has none. Title gets
 // the title of the run, notify its events.
-func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string), notify func(phases.Event)) (Restored, error) {
+func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string), notify func(workflow.Event)) (Restored, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl recover")
 	if err != nil {
 		return nil, err
@@ -194,14 +194,14 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 			return nil, err
 		}
 	}
-	if err := phases.Run(ctx, bootstrap.Configured(list, &r.NodeTasks, nil), r, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, bootstrap.Configured(list, &r.NodeTasks, nil), r, workflow.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
 	if in.LoadOnly {
 		return &appetcd.SnapshotInspectResult{Inspected: content.Inspected}, nil
 	}
 	if !in.DryRun {
-		r.Ready.WarnOfProbes(phases.Reporting(ctx, "probes", notify, m.Now))
+		r.Ready.WarnOfProbes(workflow.Reporting(ctx, "probes", notify, m.Now))
 	}
 	r.Endpoint.Report(notify)
 	made, err := bootstrap.Result(ctx, m, init, r.Initial)
@@ -221,7 +221,7 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 func at(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
 
 // restoring makes the tasks from the snapshot. It changes nothing on the machine.
-func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *snapshot.Content, notify func(phases.Event)) (*Restoring, bootstrap.InitInput, error) {
+func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *snapshot.Content, notify func(workflow.Event)) (*Restoring, bootstrap.InitInput, error) {
 	init := bootstrap.InitInput{UploadCerts: true, Environ: in.Environ}
 	saved, err := openSaved(ctx, content)
 	if err != nil {
@@ -248,10 +248,10 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 	}
 	// These settings have run, whatever hactl knows of their version: only warn of them.
 	if !c.Node.Ignores("all") { // which allows no other name
-		s.Preflight.Ignore = append(slices.Clone(s.Preflight.Ignore), "Components", startup.ProbesCheck)
+		s.Preflight.Ignore = append(slices.Clone(s.Preflight.Ignore), "Components", flagcheck.ProbesCheck)
 	}
 	kubeletMove{saved, m.Host, c}.inform(ctx, s)
-	r := &Restoring{Initial: s, machine: m, saved: saved, kept: kept, files: bundle.Import{Host: m.Host, Bundle: files, Now: m.Now}}
+	r := &Restoring{Initial: s, machine: m, saved: saved, kept: kept, files: certarchive.Import{Host: m.Host, Bundle: files, Now: m.Now}}
 	r.node = recovery.SavedNode{
 		Host: m.Host, Dirs: dirs, API: m.API, Limit: c.Timeouts.KubernetesAPI,
 		Name: c.Node.Name, Was: saved.nodeObject(c.Node.Name), Endpoint: c.ProxyEndpoint(),

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // RestoreResult is the result of Restore.

@@ -18,9 +18,10 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/sealed"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/certs/sealed"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 // archive returns a snapshot of the world's cluster.
@@ -36,7 +37,7 @@ func archive(w *apptest.World, etcdVersion string, lock *sealed.Lock) []byte {
 func archiveWith(w *apptest.World, files map[string][]byte, etcdVersion string, lock *sealed.Lock) []byte {
 	s := &snapshot.Save{Host: w.Host, Etcd: w.Store(etcdVersion), Files: files, Head: snapshot.Head{Node: "cp-1"}, File: "/saved", Lock: lock, Now: w.Now}
 	defer s.Close()
-	if err := phases.Run(w.T.Context(), snapshot.SavePhases(), s, phases.Options{}); err != nil {
+	if err := workflow.Run(w.T.Context(), snapshot.SavePhases(), s, workflow.Options{}); err != nil {
 		w.T.Fatal(err)
 	}
 	data, err := w.Host.ReadFile(w.T.Context(), "/saved")
@@ -88,36 +89,36 @@ func TestRestoreRefused(t *testing.T) {
 		change func(*apptest.World)
 		in     func(*RestoreInput)
 		says   string // "" for a dry run that ends well
-		code   phases.Code
+		code   faults.Code
 	}{
 		"Good":      {data: good},
-		"Truncated": {data: good[:len(good)/2], says: "its end is missing", code: phases.CodeUnsafe},
-		"Altered":   {data: altered, says: "its SHA-256 differs", code: phases.CodeUnsafe},
-		"Foreign":   {data: []byte("a tar file\n"), says: "not an archive", code: phases.CodeUnsafe},
-		"WrongKey":  {data: locked, says: "the passphrase does not open", code: phases.CodeFailed},
-		"Newer":     {data: newer, says: "the snapshot is of etcd 3.9.0", code: phases.CodeUnsafe},
+		"Truncated": {data: good[:len(good)/2], says: "its end is missing", code: faults.CodeUnsafe},
+		"Altered":   {data: altered, says: "its SHA-256 differs", code: faults.CodeUnsafe},
+		"Foreign":   {data: []byte("a tar file\n"), says: "not an archive", code: faults.CodeUnsafe},
+		"WrongKey":  {data: locked, says: "the passphrase does not open", code: faults.CodeFailed},
+		"Newer":     {data: newer, says: "the snapshot is of etcd 3.9.0", code: faults.CodeUnsafe},
 		"NoSpace": {data: good, change: func(w *apptest.World) {
 			w.Host.Handle("df", func([]string) ([]byte, error) {
 				return []byte("Filesystem 1024-blocks Used Available Capacity Mounted on\n/dev/vda1 100 99 1 99% /var\n"), nil
 			})
-		}, says: "has not enough space", code: phases.CodeFailed},
+		}, says: "has not enough space", code: faults.CodeFailed},
 		"Alive": {data: good, change: alive, in: func(in *RestoreInput) { in.Config.Cluster.ControlPlaneEndpoint.Host = "10.0.0.5" },
-			says: "the cluster of the snapshot still runs: it answers at " + apptest.BalancerAt, code: phases.CodeUnsafe},
+			says: "the cluster of the snapshot still runs: it answers at " + apptest.BalancerAt, code: faults.CodeUnsafe},
 		"AliveElsewhere": {data: balanced, change: func(w *apptest.World) { serve(w, moved) }, // on later control planes, and this one gets another endpoint
 			in:   func(in *RestoreInput) { in.Config.Cluster.ControlPlaneEndpoint.Host = "10.0.0.77" },
-			says: "the cluster of the snapshot still runs: it answers at " + apptest.BalancerAt, code: phases.CodeUnsafe},
+			says: "the cluster of the snapshot still runs: it answers at " + apptest.BalancerAt, code: faults.CodeUnsafe},
 		"AliveAfterReset": {data: good, change: func(w *apptest.World) { // an interrupted restore was reset, and its mark is left
 			alive(w)
 			w.File("/var/lib/etcd/backup-unfinished/snapshot", strings.TrimSpace(string(good[len(good)-65:])), 0o600)
 		}, in: func(in *RestoreInput) { in.Config.Cluster.ControlPlaneEndpoint.Host = "10.0.0.5" },
-			says: "the cluster of the snapshot still runs: it answers at " + apptest.BalancerAt, code: phases.CodeUnsafe},
+			says: "the cluster of the snapshot still runs: it answers at " + apptest.BalancerAt, code: faults.CodeUnsafe},
 		"ControlPlane": {data: good, change: func(w *apptest.World) {
 			w.File("/etc/kubernetes/manifests/kube-apiserver.yaml", apptest.SnapshotServer, 0o600)
 		},
-			says: "this machine is a control plane", code: phases.CodeUnsafe},
-		"Data": {data: good, change: func(w *apptest.World) { w.File("/var/lib/etcd/member/wal/0.wal", "", 0o600) }, says: "the data of a cluster", code: phases.CodeUnsafe},
+			says: "this machine is a control plane", code: faults.CodeUnsafe},
+		"Data": {data: good, change: func(w *apptest.World) { w.File("/var/lib/etcd/member/wal/0.wal", "", 0o600) }, says: "the data of a cluster", code: faults.CodeUnsafe},
 		"OldEndpoint": {data: good, in: func(in *RestoreInput) { in.Config.Cluster.ControlPlaneEndpoint.Host = "10.0.0.12" },
-			says: "was the address of cp-2", code: phases.CodeUsage},
+			says: "was the address of cp-2", code: faults.CodeUsage},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -15,16 +15,16 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	appetcd "github.com/hactl/hactl/app/etcd"
-	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/internal/history"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/datadir"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 const (
@@ -132,7 +132,7 @@ func (s *site) app() *app.App {
 	return &app.App{Ports: p}
 }
 
-func (s *site) notify(e phases.Event) { s.Events = append(s.Events, e) }
+func (s *site) notify(e workflow.Event) { s.Events = append(s.Events, e) }
 
 func (s *site) recover(in Input) error {
 	_, err := Recover(s.T.Context(), s.app(), in, func(string) {}, s.notify)

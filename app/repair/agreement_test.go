@@ -10,12 +10,12 @@ import (
 	"github.com/hactl/hactl/app/status"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // differences returns what hactl diff names.
 func (m *machine) differences() (names []string) {
-	r, err := upgrade.Diff(m.T.Context(), m.app(), upgrade.DiffInput{}, func(string) {}, func(phases.Event) {})
+	r, err := upgrade.Diff(m.T.Context(), m.app(), upgrade.DiffInput{}, func(string) {}, func(workflow.Event) {})
 	if err != nil {
 		return []string{err.Error()}
 	}

@@ -8,10 +8,11 @@ import (
 
 	"github.com/hactl/hactl/app"
 	appcheck "github.com/hactl/hactl/app/check"
-	"github.com/hactl/hactl/internal/machinestate"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/machinestate"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 // checkLimit is how long the test pod of this node may take to start, and then a path to work.
@@ -62,7 +63,7 @@ func ChangedFiles(ctx context.Context, a *app.App) []string {
 }
 
 // Check is hactl check. It records this machine if it passes, and says what has changed here.
-func Check(ctx context.Context, a *app.App, in appcheck.Input, notify func(phases.Event)) (*check.Result, error) {
+func Check(ctx context.Context, a *app.App, in appcheck.Input, notify func(workflow.Event)) (*check.Result, error) {
 	r, err := appcheck.Check(ctx, a, in, notify)
 	if in.Kubeconfig != "" || ctx.Err() != nil { // it may be another cluster
 		return r, err
@@ -73,7 +74,7 @@ func Check(ctx context.Context, a *app.App, in appcheck.Input, notify func(phase
 	s.notify = notify
 	var text string
 	switch {
-	case err != nil && app.Explain(err).Code == phases.CodeUsage:
+	case err != nil && app.Explain(err).Code == faults.CodeUsage:
 	case err != nil:
 		s.warnOfChanges(ctx)
 	case r.Proves(""):
@@ -97,14 +98,14 @@ func (s *session) warnOfChanges(ctx context.Context) {
 }
 
 // checkOwnNode returns the result of a check of this node alone.
-func checkOwnNode(ctx context.Context, a *app.App, notify func(phases.Event)) (*check.Result, error) {
+func checkOwnNode(ctx context.Context, a *app.App, notify func(workflow.Event)) (*check.Result, error) {
 	return appcheck.Check(ctx, a, appcheck.Input{OwnNode: true, Limit: checkLimit}, notify)
 }
 
 // check is repair.Task.Check. A check that has not tried everything proves nothing.
 func (s *session) check(ctx context.Context) error {
-	phases.Report(ctx, "checking that pods work on this node")
-	r, err := checkOwnNode(ctx, s.app, func(phases.Event) {})
+	workflow.Report(ctx, "checking that pods work on this node")
+	r, err := checkOwnNode(ctx, s.app, func(workflow.Event) {})
 	if err != nil {
 		return err
 	}
@@ -114,5 +115,5 @@ func (s *session) check(ctx context.Context) error {
 	if err := r.Err("the check still fails"); err != nil {
 		return err
 	}
-	return phases.CodeFailed.Fault("the check could not try this node", nil, "see why: hactl check")
+	return faults.CodeFailed.Fault("the check could not try this node", nil, "see why: hactl check")
 }

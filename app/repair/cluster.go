@@ -20,16 +20,16 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
 	"github.com/hactl/hactl/phases/repair"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -111,7 +111,7 @@ func (s *session) connect(ctx context.Context) (kube.API, error) {
 		}
 		first = cmp.Or(first, err)
 	}
-	return nil, phases.CodeFailed.Fault("no API server is ready", fmt.Errorf("%w: %w", repair.ErrBlocked, first),
+	return nil, faults.CodeFailed.Fault("no API server is ready", fmt.Errorf("%w: %w", repair.ErrBlocked, first),
 		"see what is wrong, on a control plane: hactl status")
 }
 

@@ -14,19 +14,19 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/controlplane/profile"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/repair"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/profile"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -50,7 +50,7 @@ func (s *session) config(ctx context.Context) (*config.Init, error) {
 }
 
 func unknownConfig(why error) error {
-	return phases.CodeFailed.Fault("the cluster's configuration is not known", fmt.Errorf("%w", why),
+	return faults.CodeFailed.Fault("the cluster's configuration is not known", fmt.Errorf("%w", why),
 		"name it: hactl node repair --config FILE", "or use the cluster's file: hactl cluster repair")
 }
 
@@ -108,7 +108,7 @@ func (s *session) fallback(ctx context.Context) (*config.Cluster, error) {
 	if conf, err := nodefiles.ReadKubeconfig(ctx, s.m.Host, nodefiles.Conf("admin.conf")); err == nil && conf.Usable() == nil {
 		name, endpoint := conf.Contexts[conf.CurrentContext].Cluster, c.ControlPlaneEndpoint.Host
 		if name != c.Name || endpoint != "" && !strings.Contains(conf.Cluster.Server, endpoint) {
-			return nil, phases.CodeUnsafe.Fault("the file describes another cluster",
+			return nil, faults.CodeUnsafe.Fault("the file describes another cluster",
 				fmt.Errorf("admin.conf is for %s at %s", textfile.Foreign(name), textfile.Foreign(conf.Cluster.Server)),
 				"use the file with which the cluster was last changed")
 		}
@@ -179,7 +179,7 @@ func (s *session) complete(ctx context.Context, cluster *config.Cluster) (*confi
 		}
 	}
 	err := s.m.CompleteInit(ctx, c, func(label string) (string, error) {
-		return "", phases.CodeUsage.Fault("the configuration has the label "+label+" instead of a version", nil,
+		return "", faults.CodeUsage.Fault("the configuration has the label "+label+" instead of a version", nil,
 			"set kubernetesVersion to the one that the cluster runs")
 	})
 	return c, err

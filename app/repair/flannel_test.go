@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/internal/vxlanguard"
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
 )
 
 // apply goes by the DaemonSet. If that claims the rule beside an earlier start script, the port stays open for good.

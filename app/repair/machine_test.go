@@ -32,12 +32,12 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
 )
 
 const (
@@ -172,7 +172,7 @@ func (m *machine) addFlannel() {
 	c.Default()
 	c.DryRun = true
 	task := &podnetwork.Task{Host: m.Host, API: m.API, Config: c, Wanted: true}
-	if err := phases.Run(m.T.Context(), []phases.Phase[podnetwork.Task]{podnetwork.Phase()}, task, phases.Options{}); err != nil {
+	if err := workflow.Run(m.T.Context(), []workflow.Phase[podnetwork.Task]{podnetwork.Phase()}, task, workflow.Options{}); err != nil {
 		m.T.Fatal(err)
 	}
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/repair"
-	"github.com/hactl/hactl/internal/mistaketest"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/testing/mistaketest"
 )
 
 const apiManifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"

@@ -13,22 +13,22 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/vxlanguard"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/drift"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/controlplane/drift"
+	"github.com/hactl/hactl/phases/health/check"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
 	"github.com/hactl/hactl/phases/repair"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/token"
 )
 
 const (
@@ -53,7 +53,7 @@ func (s *session) objects(ctx context.Context) (*repair.Objects, error) {
 
 // collect returns the objects that a phase would write. The phase only reads, through the API that
 // task is given.
-func collect[T any](ctx context.Context, s *session, api kube.API, p phases.Phase[T], task func(kube.API) *T, only ...string) (list []kube.Object, _ error) {
+func collect[T any](ctx context.Context, s *session, api kube.API, p workflow.Phase[T], task func(kube.API) *T, only ...string) (list []kube.Object, _ error) {
 	recorder := kube.Except{API: kube.NewOverlay(api), Leave: func(o kube.Object) bool {
 		if !slices.ContainsFunc(list, func(seen kube.Object) bool { return kube.Title(seen) == kube.Title(o) }) {
 			list = append(list, o)
@@ -193,7 +193,7 @@ func (s *session) addon(ctx context.Context, api kube.API, c *config.Init, adopt
 		}
 	}
 	_ = s.m.LoadJournal(ctx) // a damaged one has no patches to give
-	patches, err := s.m.Patches(ctx, "", func(phases.Event) {})
+	patches, err := s.m.Patches(ctx, "", func(workflow.Event) {})
 	if err != nil {
 		return nil, err
 	}

@@ -13,11 +13,11 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/internal/port/wait"
 	"github.com/hactl/hactl/phases/repair"
-	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -68,7 +68,7 @@ func (s *session) othersHoldTheData(ctx context.Context, endpoints []string) err
 	for _, url := range slices.Compact(endpoints) {
 		isOwn := etcd.HostOf(url) == own || etcd.HostOf(url) == "127.0.0.1"
 		if !isOwn && s.isNewEtcd(ctx, url, prefix) {
-			return phases.CodeUnsafe.Fault("the member at "+url+" serves a new, empty cluster", errors.New("it has started without its data"))
+			return faults.CodeUnsafe.Fault("the member at "+url+" serves a new, empty cluster", errors.New("it has started without its data"))
 		}
 	}
 	return nil

@@ -10,9 +10,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // podsLimit is how long the pods of a rebuilt runtime may take to pull their images and get ready.
@@ -43,7 +43,7 @@ func (s *session) containerStates(ctx context.Context) (map[string]corev1.Contai
 
 // awaitContainers waits until each container that was ready has a ready successor, or is no longer wanted here.
 func (s *session) awaitContainers(ctx context.Context, before map[string]corev1.ContainerStatus) error {
-	return wait.For(phases.Reporting(ctx, "wait", s.notify, s.m.Now), podsLimit, wait.Condition{
+	return wait.For(workflow.Reporting(ctx, "wait", s.notify, s.m.Now), podsLimit, wait.Condition{
 		What: "the pods of this node are back", Remote: true,
 		Check: func(ctx context.Context) (bool, string, error) {
 			now, err := s.containerStates(ctx)

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // These are the marks of repairs that commit bf797ac has begun.

@@ -11,17 +11,17 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/machinestate"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/machine/machinestate"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/health/check"
 	"github.com/hactl/hactl/phases/repair"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // Remembered is the result of Remember.
@@ -100,7 +100,7 @@ func RememberIfProven(ctx context.Context, a *app.App, r *check.Result) []string
 
 // CheckAndRemember is hactl node remember. There is nothing to check on a host that is not a node, and in a
 // cluster without a pod network.
-func CheckAndRemember(ctx context.Context, a *app.App, notify func(phases.Event)) (*Remembered, error) {
+func CheckAndRemember(ctx context.Context, a *app.App, notify func(workflow.Event)) (*Remembered, error) {
 	hostname, _ := a.Hostname() // the files have the name, too
 	if machine := repair.Identify(ctx, a.Host, hostname); machine.IsNode() {
 		r, err := checkOwnNode(ctx, a, notify)

@@ -13,11 +13,11 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
 )
 
 // kubeletKubeconfig writes the file as the kubelet does after its bootstrap: it only names the certificate.
@@ -101,7 +101,7 @@ func (r *renderer) agentUnit(ctx context.Context) error {
 		endpoint = c.Endpoint().String()
 	}
 	if err != nil || !used.Addr().IsLoopback() || endpoint == "" || r.task.Role != nodeinfo.Worker {
-		return phases.CodeFailed.Fault("its settings are not known", nil, "move the unit away, and set it up again: hactl lb agent install")
+		return faults.CodeFailed.Fault("its settings are not known", nil, "move the unit away, and set it up again: hactl lb agent install")
 	}
 	task := localbalancer.Task{Port: used.Port(), Executable: r.m.Executable}
 	data, err := task.RestoredUnit(strings.TrimPrefix(endpoint, "https://"))

@@ -12,21 +12,22 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/linux"
-	"github.com/hactl/hactl/internal/machinestate"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/usercopy"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/linux"
+	"github.com/hactl/hactl/internal/machine/machinestate"
+	"github.com/hactl/hactl/internal/node/kubeletunit"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/repair"
-	"github.com/hactl/hactl/phases/shared/kubeletunit"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
 )
 
 // Input is what Repair needs from its caller.
@@ -58,7 +59,7 @@ type Result nodeinfo.Repaired
 
 // Repair mends this machine and, on a control plane, the objects of its cluster. Damage that is left
 // is part of the result, not an error.
-func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*Result, error) {
+func Repair(ctx context.Context, a *app.App, in Input, notify func(workflow.Event)) (*Result, error) {
 	if err := in.validate(); err != nil {
 		return nil, err
 	}
@@ -108,7 +109,7 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 		containers, err = s.containerStates(ctx)
 	}
 	if err == nil {
-		r, err = s.mend(ctx, phases.Options{Notify: notify, Now: m.Now})
+		r, err = s.mend(ctx, workflow.Options{Notify: notify, Now: m.Now})
 	}
 	if err == nil && in.AwaitPods {
 		err = s.awaitContainers(ctx, containers)
@@ -147,22 +148,22 @@ func (s *session) nameUnfinished(ctx context.Context) {
 
 func (in Input) validate() error {
 	if !in.Scope.Valid() {
-		return phases.CodeUsage.Fault("--scope is none of host, load-balancer and cluster", nil, "leave it out to repair this host and the cluster's objects")
+		return faults.CodeUsage.Fault("--scope is none of host, load-balancer and cluster", nil, "leave it out to repair this host and the cluster's objects")
 	}
 	for _, peer := range in.Peers {
 		if !roster.IsHost(peer) {
-			return phases.CodeUsage.Fault("--peer "+textfile.Foreign(peer)+" is not an address", nil, "for example: --peer 10.0.0.12,10.0.0.13")
+			return faults.CodeUsage.Fault("--peer "+textfile.Foreign(peer)+" is not an address", nil, "for example: --peer 10.0.0.12,10.0.0.13")
 		}
 	}
 	for _, name := range in.Without {
 		if !slices.Contains(addonNames, name) {
-			return phases.CodeUsage.Fault("--without "+textfile.Foreign(name)+" is not an addon", nil, "use one of: "+strings.Join(addonNames, ", "))
+			return faults.CodeUsage.Fault("--without "+textfile.Foreign(name)+" is not an addon", nil, "use one of: "+strings.Join(addonNames, ", "))
 		}
 	}
 	suspects := append([]string{config.KubeletUnit, repair.ContainerdUnit, "crio.service"}, machinestate.Pods...)
 	for _, name := range in.Suspects {
 		if !slices.Contains(suspects, name) {
-			return phases.CodeUsage.Fault("--suspect "+textfile.Foreign(name)+" is nothing that a repair can try", nil, "use one of: "+strings.Join(suspects, ", "))
+			return faults.CodeUsage.Fault("--suspect "+textfile.Foreign(name)+" is nothing that a repair can try", nil, "use one of: "+strings.Join(suspects, ", "))
 		}
 	}
 	_, err := in.versions()
@@ -172,7 +173,7 @@ func (in Input) validate() error {
 func (in Input) versions() (nodeinfo.Versions, error) {
 	versions, err := nodeinfo.ParseVersions(strings.FieldsFunc(in.Software, func(r rune) bool { return r == ',' }))
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("--software is not a list of versions", err, "for example: --software runc=v1.5.4")
+		return nil, faults.CodeUsage.Fault("--software is not a list of versions", err, "for example: --software runc=v1.5.4")
 	}
 	return versions, nil
 }
@@ -181,15 +182,15 @@ func (in Input) versions() (nodeinfo.Versions, error) {
 func (s *session) refuse(ctx context.Context) error {
 	root, err := linux.IsRoot(ctx, host.AsFiles(s.m.Host))
 	if err == nil && !root {
-		return phases.CodePreflight.Fault("not root", nil, "run the same command with sudo")
+		return faults.CodePreflight.Fault("not root", nil, "run the same command with sudo")
 	}
 	hasDamagedMark := slices.ContainsFunc(s.unfinished(ctx), func(p state.Pending) bool { return p.Unreadable != "" })
 	if s.task.Role == nodeinfo.None && !s.task.Balancer && !hasDamagedMark {
-		return phases.CodeUsage.Fault("this machine has nothing of a cluster, so there is nothing to repair", nil,
+		return faults.CodeUsage.Fault("this machine has nothing of a cluster, so there is nothing to repair", nil,
 			"to make it a node: hactl join", "if it was reinstalled: hactl cluster repair")
 	}
 	if s.in.Scope == nodeinfo.ScopeCluster && s.task.Role != nodeinfo.ControlPlane {
-		return phases.CodeUsage.Fault("only a control plane can repair the cluster's objects", nil, "run this on one of them")
+		return faults.CodeUsage.Fault("only a control plane can repair the cluster's objects", nil, "run this on one of them")
 	}
 	return nil
 }
@@ -214,7 +215,7 @@ func (s *session) diagnose(ctx context.Context) (list []nodeinfo.Damage, _ error
 	return append(list, s.task.WithTried(ctx, more)...), err
 }
 
-func (s *session) mend(ctx context.Context, o phases.Options) (*Result, error) {
+func (s *session) mend(ctx context.Context, o workflow.Options) (*Result, error) {
 	var mended, left []nodeinfo.Damage
 	var err error
 	if s.in.Scope != nodeinfo.ScopeCluster {
@@ -235,7 +236,7 @@ func (s *session) mend(ctx context.Context, o phases.Options) (*Result, error) {
 	return &Result{Mended: append([]nodeinfo.Damage{}, mended...), Damage: append([]nodeinfo.Damage{}, left...), Kept: s.task.Kept}, nil
 }
 
-func (s *session) mendObjects(ctx context.Context, o phases.Options) (mended, left []nodeinfo.Damage, _ error) {
+func (s *session) mendObjects(ctx context.Context, o workflow.Options) (mended, left []nodeinfo.Damage, _ error) {
 	objects, err := s.objects(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -249,7 +250,7 @@ func certain(list []nodeinfo.Damage) []nodeinfo.Damage {
 }
 
 // Code is 1 if damage is left.
-func (r *Result) Code() phases.Code { return app.FailedUnless(len(r.Damage) == 0) }
+func (r *Result) Code() faults.Code { return app.FailedUnless(len(r.Damage) == 0) }
 
 // Text writes what was mended, and what is damaged.
 func (r *Result) Text(w io.Writer) error {

@@ -16,9 +16,9 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/repair"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 const schedulerManifest = "/etc/kubernetes/manifests/kube-scheduler.yaml"

@@ -14,24 +14,25 @@ import (
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/node"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/controlplane/rootless"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/node/identity"
+	"github.com/hactl/hactl/phases/node/kubelet"
+	"github.com/hactl/hactl/phases/node/marknode"
 	"github.com/hactl/hactl/phases/repair"
-	"github.com/hactl/hactl/phases/rootless"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/units"
-	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // session is one diagnosis or repair of this machine.
@@ -40,7 +41,7 @@ type session struct {
 	m      *app.Machine
 	in     Input
 	task   *repair.Task
-	notify func(phases.Event)
+	notify func(workflow.Event)
 	// extra are files that only some callers expect.
 	extra []repair.File
 	// api is the connection that has worked last, or nil.
@@ -48,7 +49,7 @@ type session struct {
 }
 
 func newSession(ctx context.Context, a *app.App, m *app.Machine, in Input) *session {
-	s := &session{app: a, m: m, in: in, notify: func(phases.Event) {}}
+	s := &session{app: a, m: m, in: in, notify: func(workflow.Event) {}}
 	hostname, _ := m.Hostname() // the files have the name, too
 	t := &repair.Task{
 		Preflight: s.preflight, KeepData: in.KeepData, Suspects: in.Suspects, Check: s.check,
@@ -83,14 +84,14 @@ func (s *session) hasBalancer(ctx context.Context) bool {
 	})
 }
 
-func (s *session) warnings() func(phases.Event) { return app.OnlyWarnings(s.notify) }
+func (s *session) warnings() func(workflow.Event) { return app.OnlyWarnings(s.notify) }
 
 // run runs a phase of another family within a remedy.
-func run[T any](ctx context.Context, s *session, p phases.Phase[T], task *T, only ...string) error {
-	return app.WithoutPhase(phases.Run(ctx, []phases.Phase[T]{p}, task, phases.Options{Only: only, Now: s.m.Now}))
+func run[T any](ctx context.Context, s *session, p workflow.Phase[T], task *T, only ...string) error {
+	return app.WithoutPhase(workflow.Run(ctx, []workflow.Phase[T]{p}, task, workflow.Options{Only: only, Now: s.m.Now}))
 }
 
-func (s *session) preflight(ctx context.Context) []*phases.Fault {
+func (s *session) preflight(ctx context.Context) []*faults.Fault {
 	t := preflight.Task{
 		Host: s.m.Host, Now: s.m.Now, Worker: s.task.Role != nodeinfo.ControlPlane, KubernetesVersion: s.ownVersion(ctx),
 		CgroupV1Allowed: s.task.Kubelet.AcceptsCgroupV1() || s.task.Kubelet.Unreadable != nil, Path: s.m.Programs,
@@ -143,9 +144,9 @@ func (s *session) replaceMember(ctx context.Context) error {
 	}
 	locked := *s.app
 	locked.Lock = func(context.Context, string) (func() error, error) { return func() error { return nil }, nil }
-	r, err := appetcd.Replace(ctx, &locked, in, func(string) {}, func(e phases.Event) {
-		if e.Kind == phases.Progress {
-			phases.Report(ctx, e.Reason)
+	r, err := appetcd.Replace(ctx, &locked, in, func(string) {}, func(e workflow.Event) {
+		if e.Kind == workflow.Progress {
+			workflow.Report(ctx, e.Reason)
 		}
 	})
 	if err == nil && r.Backup != "" {
@@ -172,8 +173,8 @@ func (s *session) markNode(ctx context.Context) error {
 			return err
 		}
 		if _, marked := live.Labels[config.ControlPlaneRole]; !marked {
-			task := &node.Task{API: api, Node: &config.Node{Name: live.Name, Taints: s.taints(ctx, api, live)}, Limit: wait.Outage}
-			if err := run(ctx, s, node.MarkPhase(), task); err != nil {
+			task := &marknode.Task{API: api, Node: &config.Node{Name: live.Name, Taints: s.taints(ctx, api, live)}, Limit: wait.Outage}
+			if err := run(ctx, s, marknode.MarkPhase(), task); err != nil {
 				return err
 			}
 		}
@@ -217,5 +218,5 @@ func (s *session) mayStop(ctx context.Context) error {
 		return nil
 	}
 	fixes := append(verdict.Fixes, "repair the other control planes first", "or accept a short outage: --allow-outage")
-	return phases.CodeUnsafe.Fault("its control plane would stop, and no other can take over", errors.New(textfile.Foreign(verdict.Why)), fixes...)
+	return faults.CodeUnsafe.Fault("its control plane would stop, and no other can take over", errors.New(textfile.Foreign(verdict.Why)), fixes...)
 }

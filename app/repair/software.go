@@ -13,14 +13,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/internal/linux"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/linux"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/port/download"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/internal/port/download"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/machine/prepare"
 	"github.com/hactl/hactl/phases/repair"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // preparation returns the task for this machine's software. Without a cluster, it has the defaults.
@@ -56,7 +57,7 @@ func (s *session) software(ctx context.Context) []repair.File {
 		f := repair.File{Path: b.Path, Form: repair.Program, Mode: 0o755, Remedy: nodeinfo.Download, Readers: programReaders[path.Base(b.Path)]}
 		if !b.Own {
 			f.Remedy = ""
-			f.Action = nodeinfo.Action{
+			f.Action = faults.Action{
 				Text:    "install its package again, with " + strings.Join(linux.ReinstallCommands(), " or ") + "; to find it",
 				Command: linux.HowToFindPackage(ctx, host.AsFiles(s.m.Host), b.Path),
 			}

@@ -3,10 +3,10 @@ package repair
 import (
 	"context"
 
-	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/split"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/phases/repair"
-	"github.com/hactl/hactl/phases/shared/roster"
 )
 
 // checkOneEtcd refuses a machine whose member is on one side of a split, which no remedy of one machine ends.
@@ -29,7 +29,7 @@ func (s *session) checkOneEtcd(ctx context.Context) error {
 	defer func() { _ = hangUp() }()
 	_, err = cluster.Health(ctx)
 	if found := split.Of(err); found != nil {
-		return phases.CodeUnsafe.Fault(found.What(), found).With(found.OnNodes()...)
+		return faults.CodeUnsafe.Fault(found.What(), found).With(found.OnNodes()...)
 	}
 	return nil
 }

@@ -3,8 +3,8 @@ package repair_test
 import (
 	"testing"
 
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/certs/autorenew"
 )
 
 func TestDefaultTimerThatWasDisabledStaysOff(t *testing.T) {

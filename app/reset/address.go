@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"net/url"
 
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
 )
 
 // virtualAddress returns the endpoint of a control plane if that is an address other than its own.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
 )
 
 func TestLeftAddress(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // A whole reset takes the load balancer away, after the member of etcd and
@@ -37,7 +37,7 @@ func TestBalancingResetWhole(t *testing.T) {
 			}
 			l := &apptest.Log{}
 			in := Input{Config: &config.Reset{Force: true, CRISocket: "unix:///run/containerd/containerd.sock"}}
-			_, err := Reset(t.Context(), &app.App{Ports: p}, in, func(string) {}, func(e phases.Event) { l.Events = append(l.Events, e) })
+			_, err := Reset(t.Context(), &app.App{Ports: p}, in, func(string) {}, func(e workflow.Event) { l.Events = append(l.Events, e) })
 			return l, err
 		}
 		for at := int64(1); at < 8; at += 2 {
@@ -54,7 +54,7 @@ func TestBalancingResetWhole(t *testing.T) {
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
-		if ends := l.Ends(); ends["cleanup-node"] != phases.Finished {
+		if ends := l.Ends(); ends["cleanup-node"] != workflow.Finished {
 			t.Errorf("the reset ends with %v", ends)
 		}
 		for _, file := range []string{apptest.HaproxyFile, apptest.KeepalivedFile, apptest.SyncFile, apptest.FollowerConf} {
@@ -84,7 +84,7 @@ func TestBalancingReset(t *testing.T) {
 		p := b.With(b.Ports())
 		l := &apptest.Log{}
 		in := Input{Config: &config.Reset{CRISocket: "unix:///run/containerd/containerd.sock"}, Only: []string{"load-balancer"}}
-		_, err := Reset(t.Context(), &app.App{Ports: p}, in, func(string) {}, func(e phases.Event) { l.Events = append(l.Events, e) })
+		_, err := Reset(t.Context(), &app.App{Ports: p}, in, func(string) {}, func(e workflow.Event) { l.Events = append(l.Events, e) })
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
@@ -119,7 +119,7 @@ func TestBalancingFollows(t *testing.T) {
 				Program: "haproxy", BindPort: 8443, Check: "readyz", Kubeconfig: apptest.FollowerConf,
 				VirtualIP: "10.0.0.100/24", RouterID: 51, OwnServer: "cp-1=10.0.0.11:6443", Unicast: true,
 			}}
-			r, err := lb.Sync(t.Context(), &app.App{Ports: b.With(b.Ports())}, in, func(phases.Event) {})
+			r, err := lb.Sync(t.Context(), &app.App{Ports: b.With(b.Ports())}, in, func(workflow.Event) {})
 			if err != nil {
 				t.Fatal(app.Explain(err))
 			}

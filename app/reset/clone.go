@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/ownaddress"
-	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/node/ownaddress"
 )
 
 // originalLimit is how long the machine at this node's former address has to answer.

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // TestResetDrains: the API server gets its signal while clients are kept away and its member still
@@ -61,7 +61,7 @@ func TestResetDrains(t *testing.T) {
 				}
 				var warning string
 				for _, e := range log.Events {
-					if e.Kind == phases.Warning {
+					if e.Kind == workflow.Warning {
 						warning += e.Reason
 					}
 				}

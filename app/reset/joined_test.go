@@ -7,7 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // TestResetOfKilledJoin: wherever phase etcd-join is killed, a reset leaves no member of this node
@@ -16,11 +16,11 @@ func TestResetOfKilledJoin(t *testing.T) {
 	var first, last int64 // change of the phase
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewJoinWorld(t)
-		_, _, err := w.Join(t.Context(), apptest.Plane(), func(e phases.Event) {
+		_, _, err := w.Join(t.Context(), apptest.Plane(), func(e workflow.Event) {
 			if e.Phase != "etcd-join" {
 				return
 			}
-			if last = w.Changes.Load(); e.Kind == phases.Started {
+			if last = w.Changes.Load(); e.Kind == workflow.Started {
 				first = last + 1
 			}
 		})

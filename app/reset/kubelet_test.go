@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 )
 
 func TestResetFollowsKubelet(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/restart"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/controlplane/restart"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // leave stops the API server after its clients, and the address of kube-vip, have moved to other hosts.

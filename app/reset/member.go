@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/ownaddress"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/ownaddress"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/member"
 )
 
 // errElsewhere keeps phase remove-etcd-member from a member that is not this machine's.
@@ -20,16 +20,16 @@ var errElsewhere = errors.New("the member of this node runs on another machine")
 
 // removeMemberPhase is member.RemovePhase, which has nothing to do on a clone. It may find that out itself: see
 // guardMember.
-func removeMemberPhase() phases.Phase[Resetting] {
-	p := phases.Lift(member.RemovePhase(), func(s *Resetting) *member.RemoveTask { return &s.member })
+func removeMemberPhase() workflow.Phase[Resetting] {
+	p := workflow.Lift(member.RemovePhase(), func(s *Resetting) *member.RemoveTask { return &s.member })
 	observe, apply := p.Observe, p.Apply
-	p.Observe = func(ctx context.Context, s *Resetting) (phases.State, error) {
+	p.Observe = func(ctx context.Context, s *Resetting) (workflow.State, error) {
 		if s.cloneOf != "" {
-			return phases.Done, nil
+			return workflow.Done, nil
 		}
 		state, err := observe(ctx, s)
 		if s.cloneOf != "" {
-			return phases.Done, nil
+			return workflow.Done, nil
 		}
 		return state, err
 	}

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/cleanup"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/node/reset"
 )
 
 // forcedLimit is how long a reset with --force looks for a reason to warn. Recoveries wait for it.
@@ -21,12 +21,12 @@ const forcedLimit = 3 * time.Second
 
 // stopsServing reports whether a phase ends this node's API server or its load balancer.
 func stopsServing(phase string) bool {
-	return slices.Contains([]string{member.RemovePhase().Name, loadbalancer.RemovePhase().Name, cleanup.Phase().Name}, phase)
+	return slices.Contains([]string{member.RemovePhase().Name, loadbalancer.RemovePhase().Name, reset.Phase().Name}, phase)
 }
 
 // checkOutage refuses to take the API from the other control planes. The last one may go, which ends the
 // cluster. The phase that removes the member asks about etcd.
-func (r *resetter) checkOutage(ctx context.Context, notify func(phases.Event)) error {
+func (r *resetter) checkOutage(ctx context.Context, notify func(workflow.Event)) error {
 	c := r.in.Config
 	stopsNothing := len(r.in.Only) > 0 && !slices.ContainsFunc(r.in.Only, stopsServing)
 	if stopsNothing || staticpods.ServerURL(ctx, r.Host) == "" {
@@ -56,8 +56,8 @@ func (r *resetter) checkOutage(ctx context.Context, notify func(phases.Event)) e
 	case c.Force:
 		notify(r.Warning("--force: " + reason + ", so clients lose the API"))
 	default:
-		return phases.CodeUnsafe.Fault("clients would lose the API without "+node.Name, errors.New(reason), verdict.Fixes...).With(
-			nodeinfo.Here.Run("to reset all the same", "hactl reset --force"))
+		return faults.CodeUnsafe.Fault("clients would lose the API without "+node.Name, errors.New(reason), verdict.Fixes...).With(
+			faults.Here.Run("to reset all the same", "hactl reset --force"))
 	}
 	return nil
 }

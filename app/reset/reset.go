@@ -16,26 +16,27 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/cleanup"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/certs/autorenew"
 	"github.com/hactl/hactl/phases/datastore"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/units"
-	"github.com/hactl/hactl/phases/wipe"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
+	"github.com/hactl/hactl/phases/node/identity"
+	"github.com/hactl/hactl/phases/node/reset"
+	"github.com/hactl/hactl/phases/node/wipe"
 )
 
 // Input is what Reset needs from its caller.
@@ -62,7 +63,7 @@ type Input struct {
 
 // Resetting is the data of one run of reset.
 type Resetting struct {
-	cleanup cleanup.Task
+	cleanup reset.Task
 	member  member.RemoveTask
 	removal loadbalancer.Machine
 	local   localbalancer.Task
@@ -83,26 +84,26 @@ type Resetting struct {
 }
 
 // Phases is reset, from top to bottom.
-func Phases() []phases.Phase[Resetting] {
-	return []phases.Phase[Resetting]{
-		phases.Lift(cleanup.PreflightPhase(), func(s *Resetting) *cleanup.Task { return &s.cleanup }),
+func Phases() []workflow.Phase[Resetting] {
+	return []workflow.Phase[Resetting]{
+		workflow.Lift(reset.PreflightPhase(), func(s *Resetting) *reset.Task { return &s.cleanup }),
 		removeMemberPhase(),
-		phases.Lift(loadbalancer.RemovePhase(), func(s *Resetting) *loadbalancer.Machine { return &s.removal }),
-		phases.Lift(localbalancer.ResetPhase(), func(s *Resetting) *localbalancer.Task { return &s.local }),
-		phases.Lift(autorenew.DisablePhase(), func(s *Resetting) *autorenew.Setup { return &s.renewal }),
-		phases.Lift(autosnapshot.DisablePhase(), func(s *Resetting) *autosnapshot.Setup { return &s.saving }),
-		phases.Lift(identity.ResetPhase(), func(s *Resetting) *identity.Task { return &s.identity }),
-		phases.Lift(units.CleanupPhase(), func(s *Resetting) *units.Machine { return &s.services }),
-		phases.Lift(identity.ForgetPhase(), func(s *Resetting) *identity.Task { return &s.identity }),
-		phases.Lift(cleanup.Phase(), func(s *Resetting) *cleanup.Task { return &s.cleanup }),
-		phases.Lift(podnetwork.ResetPhase(), func(s *Resetting) *podnetwork.Task { return &podnetwork.Task{Host: s.cleanup.Host} }),
-		phases.Lift(datastore.ResetPhase(), func(s *Resetting) *datastore.Task { return &s.datastore }),
+		workflow.Lift(loadbalancer.RemovePhase(), func(s *Resetting) *loadbalancer.Machine { return &s.removal }),
+		workflow.Lift(localbalancer.ResetPhase(), func(s *Resetting) *localbalancer.Task { return &s.local }),
+		workflow.Lift(autorenew.DisablePhase(), func(s *Resetting) *autorenew.Setup { return &s.renewal }),
+		workflow.Lift(autosnapshot.DisablePhase(), func(s *Resetting) *autosnapshot.Setup { return &s.saving }),
+		workflow.Lift(identity.ResetPhase(), func(s *Resetting) *identity.Task { return &s.identity }),
+		workflow.Lift(units.CleanupPhase(), func(s *Resetting) *units.Machine { return &s.services }),
+		workflow.Lift(identity.ForgetPhase(), func(s *Resetting) *identity.Task { return &s.identity }),
+		workflow.Lift(reset.Phase(), func(s *Resetting) *reset.Task { return &s.cleanup }),
+		workflow.Lift(podnetwork.ResetPhase(), func(s *Resetting) *podnetwork.Task { return &podnetwork.Task{Host: s.cleanup.Host} }),
+		workflow.Lift(datastore.ResetPhase(), func(s *Resetting) *datastore.Task { return &s.datastore }),
 	}
 }
 
 // Reset undoes what init or join did on this node. Title gets the title of
 // the run, notify its events.
-func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify func(phases.Event)) (*Result, error) {
+func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify func(workflow.Event)) (*Result, error) {
 	list := Phases()
 	o, err := app.Options(list, in.Only, in.Skip, notify, a.Now)
 	if err != nil {
@@ -126,7 +127,7 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 	for _, w := range in.Warnings {
 		notify(r.Warning(w))
 	}
-	if slices.Contains(o.Skip, member.RemovePhase().Name) && !slices.Contains(o.Skip, cleanup.Phase().Name) {
+	if slices.Contains(o.Skip, member.RemovePhase().Name) && !slices.Contains(o.Skip, reset.Phase().Name) {
 		if err := s.cleanup.Guard(ctx); err != nil { // before the timers and the load balancer go
 			return nil, err
 		}
@@ -141,7 +142,7 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 		return nil, err
 	}
 	virtual := r.virtualAddress(ctx)
-	if err := phases.Run(ctx, list, s, o); err != nil {
+	if err := workflow.Run(ctx, list, s, o); err != nil {
 		return nil, err
 	}
 	if left := r.leftAddress(virtual); left != "" && len(in.Only) == 0 && !in.Config.DryRun {
@@ -152,7 +153,7 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 
 // list leaves out the phases that remove what this node does not have, and kubeadm
 // never has.
-func (r *resetter) list(ctx context.Context, all []phases.Phase[Resetting], s *Resetting) ([]phases.Phase[Resetting], error) {
+func (r *resetter) list(ctx context.Context, all []workflow.Phase[Resetting], s *Resetting) ([]workflow.Phase[Resetting], error) {
 	balances, err := loadbalancer.Made(ctx, r.Host)
 	renews, saves := autorenew.Made(ctx, r.Host), autosnapshot.Made(ctx, r.Host)
 	saves = saves || nodefiles.Any(ctx, r.Host, state.KeylessUnitFile) // it outlasts the units
@@ -163,7 +164,7 @@ func (r *resetter) list(ctx context.Context, all []phases.Phase[Resetting], s *R
 		identity.ResetPhase().Name: !identity.Approves(ctx, r.Host), identity.ForgetPhase().Name: !r.in.ForgetIdentity,
 	}
 	unneeded[member.RemovePhase().Name] = s.cloneOf != ""
-	return slices.DeleteFunc(all, func(p phases.Phase[Resetting]) bool { return len(r.in.Only) == 0 && unneeded[p.Name] }), err
+	return slices.DeleteFunc(all, func(p workflow.Phase[Resetting]) bool { return len(r.in.Only) == 0 && unneeded[p.Name] }), err
 }
 
 // resetter is one reset.
@@ -177,7 +178,7 @@ type resetter struct {
 }
 
 // prepare completes the configuration and makes the tasks.
-func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Resetting, error) {
+func (r *resetter) prepare(ctx context.Context, notify func(workflow.Event)) (*Resetting, error) {
 	c := r.in.Config
 	if err := r.LoadJournal(ctx); err != nil {
 		if ctx.Err() != nil || !c.Force {
@@ -204,7 +205,7 @@ func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Res
 	s.cleanup = r.cleanupTask(c, cmp.Or(r.Record.Node, names[0]))
 	s.cleanup.Manifests = r.manifestsDir(ctx)
 	s.cloneOf = r.original(ctx)
-	of, err := cleanup.ReadEtcd(ctx, &s.cleanup)
+	of, err := reset.ReadEtcd(ctx, &s.cleanup)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +218,7 @@ func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Res
 	}
 	s.cleanup.MemberGone = func(ctx context.Context) (bool, error) {
 		state, err := removeMemberPhase().Observe(ctx, s)
-		return state == phases.Done, err
+		return state == workflow.Done, err
 	}
 	return s, nil
 }
@@ -259,8 +260,8 @@ func (r *resetter) manifestsDir(ctx context.Context) string {
 	return config.ManifestsDir
 }
 
-func (r *resetter) cleanupTask(c *config.Reset, node string) cleanup.Task {
-	t := cleanup.Task{
+func (r *resetter) cleanupTask(c *config.Reset, node string) reset.Task {
+	t := reset.Task{
 		Host: r.Host, Runtime: r.Runtime, NodeName: node,
 		Dir: config.KubernetesDir, CertDir: c.CertificatesDir, KubeletDir: config.KubeletDir,
 		KubeletRoot: r.kubelet.RootDir, KubeletCertDir: r.kubelet.CertDir,
@@ -282,7 +283,7 @@ func (r *resetter) cleanupTask(c *config.Reset, node string) cleanup.Task {
 
 // memberTask asks the API for the other members only where there is an
 // administrator's kubeconfig: a worker has none, and needs none.
-func (r *resetter) memberTask(ctx context.Context, c *config.Reset, node string, of cleanup.Etcd) member.RemoveTask {
+func (r *resetter) memberTask(ctx context.Context, c *config.Reset, node string, of reset.Etcd) member.RemoveTask {
 	t := member.RemoveTask{
 		Files: r.Host, NodeName: node, Timeouts: c.Timeouts, Dir: r.manifestsDir(ctx),
 		DataDir: of.DataDir, Recorded: of.Data && !of.MemberGone, External: of.External, Force: c.Force,
@@ -305,7 +306,7 @@ func (r *resetter) memberTask(ctx context.Context, c *config.Reset, node string,
 
 // NeedsForce is the error of a reset that has to ask and cannot.
 func NeedsForce() error {
-	return phases.CodeUsage.Fault("a reset removes what is on the node, so it asks first", errors.New("no terminal to ask on"),
+	return faults.CodeUsage.Fault("a reset removes what is on the node, so it asks first", errors.New("no terminal to ask on"),
 		"run it on a terminal, or agree in advance: --force",
 		"to see only what it would do: --dry-run")
 }
@@ -319,7 +320,7 @@ type Result struct {
 	SQLiteBackup string `json:"sqliteBackup,omitempty"`
 	// Server is the kind of database server that keeps the data of the cluster.
 	Server    config.DatastoreType `json:"databaseServer,omitempty"`
-	LeftAlone []cleanup.Left       `json:"leftAlone,omitempty"`
+	LeftAlone []reset.Left         `json:"leftAlone,omitempty"`
 	nodeinfo.Wiped
 	DryRun *report.DryRun `json:"dryRun,omitempty"`
 
@@ -338,7 +339,7 @@ func (r *resetter) result(ctx context.Context, s *Resetting) (*Result, error) {
 		return result, nil
 	}
 	var err error
-	result.LeftAlone, err = cleanup.LeftAlone(ctx, &s.cleanup)
+	result.LeftAlone, err = reset.LeftAlone(ctx, &s.cleanup)
 	r.addWiped(ctx, result, s)
 	return result, err
 }

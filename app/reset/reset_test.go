@@ -17,12 +17,13 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 const resetBackup = "/var/lib/etcd-backup-"
@@ -63,7 +64,7 @@ func TestReset(t *testing.T) {
 		// Again: nothing to lose, so nothing is asked.
 		w.isolated = true
 		_, l, err = w.reset(t.Context(), resetInput())
-		if err != nil || len(w.asked) != 1 || l.Ends()["cleanup-node"] != phases.Unchanged {
+		if err != nil || len(w.asked) != 1 || l.Ends()["cleanup-node"] != workflow.Unchanged {
 			t.Errorf("a second reset: %v, asked %d times, %v", err, len(w.asked), l.Ends())
 		}
 		// And the node can begin anew.
@@ -96,7 +97,7 @@ func TestResetOfWorker(t *testing.T) {
 		if nodefiles.Any(t.Context(), w.Host, rollout.BegunFile) {
 			t.Errorf("%s is left", rollout.BegunFile)
 		}
-		if l.Ends()["remove-etcd-member"] != phases.Unchanged || r.EtcdBackup != "" {
+		if l.Ends()["remove-etcd-member"] != workflow.Unchanged || r.EtcdBackup != "" {
 			t.Errorf("a worker has no member: %v, moved to %q", l.Ends(), r.EtcdBackup)
 		}
 		want := []string{"/var/lib/etcd", "/var/lib/etcd/member", "/var/lib/etcd/member/wal", "/var/lib/etcd/member/wal/0.wal", "/var/lib/hactl", "/var/lib/kubelet"}
@@ -114,16 +115,16 @@ func TestResetRefuses(t *testing.T) {
 		reason string
 		before func(*resetWorld)
 		in     func(*Input)
-		code   phases.Code
+		code   faults.Code
 		// survives says that force does not help.
 		member bool // is still there after force
 	}{
 		"LastMember": {
-			reason: "the last member has all the data", code: phases.CodeUnsafe, member: true,
+			reason: "the last member has all the data", code: faults.CodeUnsafe, member: true,
 			before: func(w *resetWorld) { w.etcd = etcdtest.NewMemory("cp-1", "https://10.0.0.11:2380") },
 		},
 		"Quorum": {
-			reason: "the others have no quorum", code: phases.CodeUnsafe, member: true,
+			reason: "the others have no quorum", code: faults.CodeUnsafe, member: true,
 			before: func(w *resetWorld) {
 				if err := w.etcd.Kill("cp-2"); err != nil {
 					w.T.Fatal(err)
@@ -131,32 +132,32 @@ func TestResetRefuses(t *testing.T) {
 			},
 		},
 		"NoAnswer": {
-			reason: "nobody confirms that the member is gone", code: phases.CodeUnsafe, member: true,
+			reason: "nobody confirms that the member is gone", code: faults.CodeUnsafe, member: true,
 			before: func(w *resetWorld) {
 				w.etcd.Intercept(func(etcdtest.Method) error { return etcd.ErrUnreachable })
 				w.Up.Store(false) // nor does the API
 			},
 		},
 		"Skipped": {
-			reason: "the member was to be left in", code: phases.CodeUnsafe, member: true,
+			reason: "the member was to be left in", code: faults.CodeUnsafe, member: true,
 			before: func(*resetWorld) {},
 			in:     func(in *Input) { in.Skip = []string{"remove-etcd-member"} },
 		},
 		"Alone": {
-			reason: "cleanup-node alone asks etcd too", code: phases.CodeUnsafe, member: true,
+			reason: "cleanup-node alone asks etcd too", code: faults.CodeUnsafe, member: true,
 			before: func(*resetWorld) {},
 			in:     func(in *Input) { in.Only = []string{"cleanup-node"} },
 		},
 		"NotConfirmed": {
-			reason: "the user says no", code: phases.CodeFailed,
+			reason: "the user says no", code: faults.CodeFailed,
 			before: func(w *resetWorld) { w.answer = false },
 		},
 		"Held": {
-			reason: "another hactl is at work", code: phases.CodeUnsafe,
+			reason: "another hactl is at work", code: faults.CodeUnsafe,
 			before: func(w *resetWorld) { holder := "process 1: hactl init"; w.Holder.Store(&holder) },
 		},
 		"Flags": {
-			reason: "an unknown unmount flag", code: phases.CodeUsage,
+			reason: "an unknown unmount flag", code: faults.CodeUsage,
 			before: func(*resetWorld) {},
 			in:     func(in *Input) { in.Config.UnmountFlags = []string{"MNT_NOW"} },
 		},
@@ -216,7 +217,7 @@ func TestResetWithExternalEtcd(t *testing.T) {
 			if err != nil {
 				t.Fatal(app.Explain(err))
 			}
-			if l.Ends()["remove-etcd-member"] != phases.Skipped {
+			if l.Ends()["remove-etcd-member"] != workflow.Skipped {
 				t.Errorf("remove-etcd-member %s, want it skipped", l.Ends()["remove-etcd-member"])
 			}
 			for _, f := range []string{"/var/lib/etcd/member/wal/0.wal", "/etc/kubernetes/pki/etcd/ca.crt"} {

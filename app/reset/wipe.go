@@ -10,22 +10,22 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/internal/usercopy"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/usercopy"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/cleanup"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/member"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/wipe"
+	"github.com/hactl/hactl/phases/node/reset"
+	"github.com/hactl/hactl/phases/node/wipe"
 )
 
 // others are the control planes that go on without this one.
@@ -37,12 +37,12 @@ type others struct {
 
 // withWipe adds the phases that delete the data and the keys of a control plane, if it leaves a cluster that goes on.
 // They cannot run alone, and so are not among Phases.
-func (r *resetter) withWipe(ctx context.Context, list []phases.Phase[Resetting], s *Resetting) ([]phases.Phase[Resetting], error) {
+func (r *resetter) withWipe(ctx context.Context, list []workflow.Phase[Resetting], s *Resetting) ([]workflow.Phase[Resetting], error) {
 	isPlane := staticpods.ServerURL(ctx, r.Host) != ""
 	isWorker := !isPlane && nodefiles.Any(ctx, r.Host, nodefiles.Conf("kubelet.conf")) && s.member.DataDir == ""
 	s.wipe = wipe.Task{Host: r.Host, Record: r.describe(ctx, s), Dial: r.Ports.DialAPI}
 	s.listsKept = !r.in.AsKubeadm && !isWorker
-	isPart := len(r.in.Only) > 0 || slices.Contains(r.in.Skip, cleanup.Phase().Name)
+	isPart := len(r.in.Only) > 0 || slices.Contains(r.in.Skip, reset.Phase().Name)
 	if isPart {
 		return list, nil
 	}
@@ -81,7 +81,7 @@ func (r *resetter) withWipe(ctx context.Context, list []phases.Phase[Resetting],
 	s.cleanup.Doomed = s.wipe.Record.Doomed(ctx, r.Host)
 	s.cleanup.Wipes = true
 	// The record follows the last phase that may refuse, and precedes the first one that deletes what it describes.
-	removal := slices.IndexFunc(list, func(p phases.Phase[Resetting]) bool { return p.Name == member.RemovePhase().Name })
+	removal := slices.IndexFunc(list, func(p workflow.Phase[Resetting]) bool { return p.Name == member.RemovePhase().Name })
 	list = slices.Insert(list, removal+1, wipePhase(wipe.BeginPhase()))
 	return append(list, wipePhase(wipe.AwaitPhase()), wipePhase(wipe.Phase())), nil
 }
@@ -89,8 +89,8 @@ func (r *resetter) withWipe(ctx context.Context, list []phases.Phase[Resetting],
 const unrecorded = "the disk has not taken the record of this removal"
 
 // wipePhase skips a phase on a clone, which only the removal of the member may recognize, and without a record.
-func wipePhase(p phases.Phase[wipe.Task]) phases.Phase[Resetting] {
-	lifted := phases.Lift(p, func(s *Resetting) *wipe.Task { return &s.wipe })
+func wipePhase(p workflow.Phase[wipe.Task]) workflow.Phase[Resetting] {
+	lifted := workflow.Lift(p, func(s *Resetting) *wipe.Task { return &s.wipe })
 	lifted.Skip = func(s *Resetting) string {
 		if s.cloneOf != "" {
 			return "this machine is a clone"
@@ -181,7 +181,7 @@ func (r *resetter) addWiped(ctx context.Context, result *Result, s *Resetting) {
 	if len(result.Deleted) == 0 {
 		return
 	}
-	result.LeftAlone = slices.DeleteFunc(result.LeftAlone, func(l cleanup.Left) bool {
+	result.LeftAlone = slices.DeleteFunc(result.LeftAlone, func(l reset.Left) bool {
 		if !path.IsAbs(l.What) {
 			return false
 		}

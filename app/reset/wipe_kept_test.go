@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
 func (r *Result) lists(file string) bool {

@@ -6,11 +6,11 @@ import (
 	"testing/synctest"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 func (w *resetWorld) setRevision(revision int64) {
@@ -25,7 +25,7 @@ func TestWipeDoesNotFollowARecovery(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := interruptBeforeWipe(t)
 			w.setRevision(revision)
-			if _, _, err := w.reset(t.Context(), resetInput()); err == nil || app.Explain(err).Code != phases.CodeUnsafe {
+			if _, _, err := w.reset(t.Context(), resetInput()); err == nil || app.Explain(err).Code != faults.CodeUnsafe {
 				t.Errorf("at the revision %d, want a refusal, got %v", revision, err)
 			}
 			w.keepsEverything()
@@ -38,7 +38,7 @@ func TestResetThatKeepsEverythingEndsAnEarlierRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLeavingWorld(t)
 		w.File(state.RemovalFile, `{"node": "cp-1", "role": "control-plane"}`, 0o600)
-		w.File(nodeinfo.RecoveryFile, "{}", 0o600)
+		w.File(history.RecoveryFile, "{}", 0o600)
 		if _, _, err := w.reset(t.Context(), resetInput()); err != nil {
 			t.Fatal(app.Explain(err))
 		}

@@ -17,11 +17,12 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 const (
@@ -103,7 +104,7 @@ func TestOtherResetsKeepEverything(t *testing.T) {
 		"Force":    func(_ *resetWorld, in *Input) { in.Config.Force = true },
 		"KeepData": func(_ *resetWorld, in *Input) { in.KeepData = true },
 		"Kubeadm":  func(_ *resetWorld, in *Input) { in.AsKubeadm = true },
-		"Recovery": func(w *resetWorld, _ *Input) { w.File(nodeinfo.RecoveryFile, "{}", 0o600) },
+		"Recovery": func(w *resetWorld, _ *Input) { w.File(history.RecoveryFile, "{}", 0o600) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -133,7 +134,7 @@ func interruptBeforeWipe(t *testing.T) *resetWorld {
 		}
 		return nil, nil
 	})
-	if _, _, err := w.reset(t.Context(), resetInput()); err == nil || app.Explain(err).Code != phases.CodeTimeout {
+	if _, _, err := w.reset(t.Context(), resetInput()); err == nil || app.Explain(err).Code != faults.CodeTimeout {
 		t.Fatalf("want a timeout, got %v", err)
 	}
 	w.keepsEverything()

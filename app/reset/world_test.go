@@ -12,11 +12,11 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // resetWorld is a control-plane node that init made, in a cluster with etcd
@@ -90,7 +90,7 @@ func (w *resetWorld) reset(ctx context.Context, in Input) (*Result, *apptest.Log
 		}
 	}
 	l := &apptest.Log{}
-	r, err := Reset(ctx, &app.App{Ports: p}, in, func(s string) { l.Titles = append(l.Titles, s) }, func(e phases.Event) { l.Events = append(l.Events, e) })
+	r, err := Reset(ctx, &app.App{Ports: p}, in, func(s string) { l.Titles = append(l.Titles, s) }, func(e workflow.Event) { l.Events = append(l.Events, e) })
 	return r, l, err
 }
 

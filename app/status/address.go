@@ -5,10 +5,9 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/readdress"
+	"github.com/hactl/hactl/phases/node/readdress"
 )
 
 // reportAddress puts a lost address first, because it causes the other findings.
@@ -20,17 +19,17 @@ func (x *session) reportAddress(ctx context.Context, s *health.Status) {
 
 // addressProblem returns a finding if this control plane has lost its address, or its repair was
 // interrupted. Server is the URL of its API server.
-func addressProblem(ctx context.Context, m *app.Machine, s *health.Status, server string) (_ phases.Finding, found bool) {
+func addressProblem(ctx context.Context, m *app.Machine, s *health.Status, server string) (_ faults.Finding, found bool) {
 	if c, _ := readdress.Unfinished(ctx, m.Host); c.New.IsValid() {
-		resume := nodeinfo.Here.Run("continue it", "hactl node set-address "+c.New.String())
-		return phases.Finding{Code: phases.MoveUnfinished, What: "a change of address is not finished"}.With(resume), true
+		resume := faults.Here.Run("continue it", "hactl node set-address "+c.New.String())
+		return faults.Finding{Code: faults.MoveUnfinished, What: "a change of address is not finished"}.With(resume), true
 	}
 	err := lostAddress(ctx, m, s, server)
 	if err == nil {
-		return phases.Finding{}, false
+		return faults.Finding{}, false
 	}
 	f := finding(err)
-	f.Code, f.Node = phases.AddressLost, s.Node
+	f.Code, f.Node = faults.AddressLost, s.Node
 	return f, true
 }
 

@@ -12,20 +12,19 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // balancerPortCheck names the pods on control planes that want a port of the load balancer there.
 func (x *session) balancerPortCheck() check {
 	var advice []string
 	return check{
-		readNodes: func(ctx context.Context, api kube.API, nodes []health.Node) (findings []phases.Finding) {
+		readNodes: func(ctx context.Context, api kube.API, nodes []health.Node) (findings []faults.Finding) {
 			findings, advice = portRivals(ctx, api, nodes, x.limit)
 			return findings
 		},
@@ -35,7 +34,7 @@ func (x *session) balancerPortCheck() check {
 
 // portRivals returns advice for pods in the hosts' network, which only fail themselves, and findings for pods with a
 // hostPort, which get the API's connections. It leaves out what it cannot read.
-func portRivals(ctx context.Context, api kube.API, nodes []health.Node, limit time.Duration) (findings []phases.Finding, advice []string) {
+func portRivals(ctx context.Context, api kube.API, nodes []health.Node, limit time.Duration) (findings []faults.Finding, advice []string) {
 	c, err := publish.FetchCluster(ctx, api)
 	if err != nil || publish.FetchOwn(ctx, api, limit, c) != nil || c.LoadBalancer == nil {
 		return nil, nil
@@ -53,12 +52,12 @@ func portRivals(ctx context.Context, api kube.API, nodes []health.Node, limit ti
 				port, textfile.Foreign(report.Names(listening, report.Most)), fix))
 		}
 		if len(diverting) > 0 {
-			findings = append(findings, phases.Finding{
-				Code: phases.PortDiverted,
+			findings = append(findings, faults.Finding{
+				Code: faults.PortDiverted,
 				What: fmt.Sprintf("these pods have the load balancer's port %d as a hostPort: %s",
 					port, textfile.Foreign(report.Names(diverting, report.Most))),
 				Why: "they get the API's connections while their control plane holds the virtual address",
-				Fix: nodeinfo.Words(fix),
+				Fix: faults.Words(fix),
 			})
 		}
 	}

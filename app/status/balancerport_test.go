@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
 )
 
 // withPod is a cluster in which cp-1 has one pod.

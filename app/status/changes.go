@@ -7,12 +7,13 @@ import (
 
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/app/upgrade"
-	"github.com/hactl/hactl/internal/machinestate"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // reportManualChanges advises what hactl diff shows.
@@ -22,10 +23,10 @@ func (x *session) reportManualChanges(ctx context.Context, s *health.Status) {
 	}
 	ctx, cancel := x.limited(ctx)
 	defer cancel()
-	r, err := upgrade.Diff(ctx, x.app, upgrade.DiffInput{Kubeconfig: x.in.Kubeconfig}, func(string) {}, func(phases.Event) {})
+	r, err := upgrade.Diff(ctx, x.app, upgrade.DiffInput{Kubeconfig: x.in.Kubeconfig}, func(string) {}, func(workflow.Event) {})
 	if err != nil {
 		s.Incomplete = s.Incomplete || ctx.Err() != nil
-		s.Advise(nodeinfo.Here.Run("manual changes were not checked. To see them", "hactl diff"))
+		s.Advise(faults.Here.Run("manual changes were not checked. To see them", "hactl diff"))
 		return
 	}
 	var names []string
@@ -33,7 +34,7 @@ func (x *session) reportManualChanges(ctx context.Context, s *health.Status) {
 		names = append(names, it.Name)
 	}
 	if len(names) > 0 {
-		s.Advise(nodeinfo.Here.Run("these differ from the cluster's configuration: "+report.Names(names, report.Most)+". To see how", "hactl diff"))
+		s.Advise(faults.Here.Run("these differ from the cluster's configuration: "+report.Names(names, report.Most)+". To see how", "hactl diff"))
 	}
 }
 
@@ -46,12 +47,12 @@ func (x *session) reportChanges(ctx context.Context, s *health.Status) {
 		return slices.ContainsFunc(s.Damage, func(d nodeinfo.Damage) bool { return slices.Contains(d.Evidence, line) })
 	}
 	if lines := slices.DeleteFunc(repair.ChangedFiles(ctx, x.app), isEvidence); len(lines) > 0 && ctx.Err() == nil {
-		s.Advise(nodeinfo.Say(strings.Join(lines, "\n")))
+		s.Advise(faults.Say(strings.Join(lines, "\n")))
 	}
 	if s.Healthy {
 		return
 	}
 	if r := machinestate.Examine(ctx, host.AsMachine(x.app.Host)); len(r.Changes) > 0 {
-		s.Advise(nodeinfo.Say("on this machine, " + r.Summary(machinestate.Symptom{})))
+		s.Advise(faults.Say("on this machine, " + r.Summary(machinestate.Symptom{})))
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
 )
 
 // checks returns what status looks at beyond health.Gather, in the order in which it reports.
@@ -57,10 +57,10 @@ type check struct {
 	// readMachine runs beside all else, from the start.
 	readMachine func(context.Context)
 	// readNodes runs beside its kind, if the API lists the nodes. Its findings say why pods do not work.
-	readNodes func(context.Context, kube.API, []health.Node) []phases.Finding
+	readNodes func(context.Context, kube.API, []health.Node) []faults.Finding
 	// readObjects runs after others of its kind, whose answers it shares, if an API server answers. Its findings say
 	// why nodes cannot join.
-	readObjects func(context.Context, kube.API) []phases.Finding
+	readObjects func(context.Context, kube.API) []faults.Finding
 	// urgent puts readObjects before the others, which may use up the time.
 	urgent bool
 	// report adds findings or advice. It does not set Healthy.
@@ -79,7 +79,7 @@ func when(applies bool, c check) check {
 func adviceCheck(read func(context.Context, kube.API) []string) check {
 	var advice []string
 	return check{
-		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+		readObjects: func(ctx context.Context, api kube.API) []faults.Finding {
 			advice = read(ctx, api)
 			return nil
 		},
@@ -100,8 +100,8 @@ func (list checkList) start(ctx context.Context) []sync.WaitGroup {
 	return reading
 }
 
-func (list checkList) readNodes(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
-	findings := make([][]phases.Finding, len(list))
+func (list checkList) readNodes(ctx context.Context, api kube.API, nodes []health.Node) []faults.Finding {
+	findings := make([][]faults.Finding, len(list))
 	var reading sync.WaitGroup
 	for i, c := range list {
 		if c.readNodes != nil {
@@ -112,7 +112,7 @@ func (list checkList) readNodes(ctx context.Context, api kube.API, nodes []healt
 	return slices.Concat(findings...)
 }
 
-func (list checkList) readObjects(ctx context.Context, api kube.API) (findings []phases.Finding) {
+func (list checkList) readObjects(ctx context.Context, api kube.API) (findings []faults.Finding) {
 	for _, urgent := range []bool{true, false} {
 		for _, c := range list {
 			if c.readObjects != nil && c.urgent == urgent {

@@ -7,12 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
 )
 
-func whats(findings []phases.Finding) string {
+func whats(findings []faults.Finding) string {
 	var list []string
 	for _, f := range findings {
 		list = append(list, f.What)
@@ -22,15 +22,15 @@ func whats(findings []phases.Finding) string {
 
 // slowCheck finds its name in each way, after a time.
 func slowCheck(name string, takes time.Duration) check {
-	find := func() []phases.Finding {
+	find := func() []faults.Finding {
 		time.Sleep(takes)
-		return []phases.Finding{{What: name}}
+		return []faults.Finding{{What: name}}
 	}
-	var found []phases.Finding
+	var found []faults.Finding
 	return check{
 		readMachine: func(context.Context) { found = find() },
-		readNodes:   func(context.Context, kube.API, []health.Node) []phases.Finding { return find() },
-		readObjects: func(context.Context, kube.API) []phases.Finding { return find() },
+		readNodes:   func(context.Context, kube.API, []health.Node) []faults.Finding { return find() },
+		readObjects: func(context.Context, kube.API) []faults.Finding { return find() },
 		report:      func(_ context.Context, s *health.Status) { s.Findings = append(s.Findings, found...) },
 	}
 }

@@ -7,13 +7,13 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/defaults/unasked"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/certs/autorenew"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/unasked"
 )
 
 // originCheck says who has created the cluster, on which its defaults depend.
@@ -21,7 +21,7 @@ func originCheck() check {
 	var origin defaults.Origin
 	return check{
 		urgent: true,
-		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+		readObjects: func(ctx context.Context, api kube.API) []faults.Finding {
 			origin = unasked.Origin(ctx, api)
 			return nil
 		},
@@ -33,7 +33,7 @@ func originCheck() check {
 func (x *session) renewalCheck() check {
 	var cluster *config.Cluster
 	return check{
-		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+		readObjects: func(ctx context.Context, api kube.API) []faults.Finding {
 			if stored, err := publish.FetchCluster(ctx, api); err == nil && publish.FetchOwn(ctx, api, x.limit, stored) == nil {
 				cluster = stored
 			}
@@ -43,13 +43,13 @@ func (x *session) renewalCheck() check {
 			isOff := slices.Contains(unasked.TurnedOff(ctx, x.m.WithAdoptions(ctx)), defaults.Renewal.Timer)
 			switch {
 			case isOff && cluster != nil && cluster.RenewCertificates == config.On:
-				f := phases.Finding{What: "the renewal timer is disabled, although the configuration asks for it", Node: s.Node}
-				f.Code = phases.ServiceFailing
-				s.Findings = append(s.Findings, f.With(nodeinfo.Here.Run("", "systemctl enable --now "+defaults.Renewal.Timer)))
+				f := faults.Finding{What: "the renewal timer is disabled, although the configuration asks for it", Node: s.Node}
+				f.Code = faults.ServiceFailing
+				s.Findings = append(s.Findings, f.With(faults.Here.Run("", "systemctl enable --now "+defaults.Renewal.Timer)))
 			case unasked.State(ctx, x.m.Host, defaults.Renewal) == nodeinfo.DefaultFailed:
 				s.Findings = append(s.Findings, autorenew.NotInstalled(s.Node))
 			case cluster != nil && x.m.DecideRenewal(ctx, cluster, s.Origin) != defaults.Leave:
-				s.Advise(nodeinfo.Here.Run("no timer renews the certificates of this node", "hactl certs auto enable"))
+				s.Advise(faults.Here.Run("no timer renews the certificates of this node", "hactl certs auto enable"))
 			}
 		},
 	}

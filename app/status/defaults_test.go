@@ -9,8 +9,8 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
 )
 
 func TestDisabledTimerIsAProblemOnlyIfTheConfigurationAsksForIt(t *testing.T) {

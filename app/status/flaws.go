@@ -6,18 +6,18 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/addons/podparts"
+	"github.com/hactl/hactl/internal/etcd/etcdupgrade"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/podparts"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/upgrade/flaws"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/etcdstep"
-	"github.com/hactl/hactl/phases/shared/flaws"
+	"github.com/hactl/hactl/phases/machine/prepare"
 )
 
 // reportEtcdFlaws advises of members whose release has a known flaw.
@@ -50,8 +50,8 @@ func pinnedEtcd(ctx context.Context, api kube.API) []string {
 	}
 	advice := "etcd.local.imageTag keeps etcd at " + textfile.Foreign(tag) + ", behind " + later +
 		"; apply the configuration without it, so that upgrades can move etcd"
-	if etcdstep.Minors(tag, later) > 0 {
-		advice += ", and then run on each control plane: " + etcdstep.Command
+	if etcdupgrade.Minors(tag, later) > 0 {
+		advice += ", and then run on each control plane: " + etcdupgrade.Command
 	}
 	return []string{advice}
 }

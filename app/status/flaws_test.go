@@ -9,9 +9,9 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/podnetwork"
 )
 
 func TestFlawsAreAdviceWithTheirCure(t *testing.T) {
@@ -22,7 +22,7 @@ func TestFlawsAreAdviceWithTheirCure(t *testing.T) {
 		if err := w.API.Set(flannel); err != nil {
 			t.Fatal(err)
 		}
-		s := &health.Status{Report: &health.Report{}, Advice: nodeinfo.Words(x.podNetworkFlaws(t.Context(), w.API)...)}
+		s := &health.Status{Report: &health.Report{}, Advice: faults.Words(x.podNetworkFlaws(t.Context(), w.API)...)}
 		s.Etcd.Members = []health.Member{{Name: "cp-1", Version: "3.6.8"}, {Name: "cp-2", Version: "3.6.14"}, {Name: "cp-3"}}
 		x.reportEtcdFlaws(t.Context(), s)
 		s.Etcd.External = true

@@ -3,11 +3,10 @@ package status
 import (
 	"context"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/vrrp"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/lb/vrrp"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
 )
 
 // groupCheck looks for another VRRP group with the ID of this node's.
@@ -23,7 +22,7 @@ func (x *session) groupCheck() check {
 			}
 			file, _ := x.m.Host.ReadFile(ctx, vrrp.ConfigFile) // HasRival has read it, too
 			c := vrrp.Complaint(s.Node, vrrp.Configured(file).ID, "loadBalancer.routerID")
-			s.Findings = append(s.Findings, phases.Finding{Code: phases.RouterIDClash, What: c.What, Why: c.Why, Fix: nodeinfo.Words(c.Fix)})
+			s.Findings = append(s.Findings, faults.Finding{Code: faults.RouterIDClash, What: c.What, Why: c.Why, Fix: faults.Words(c.Fix)})
 		},
 	}
 }

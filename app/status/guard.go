@@ -7,15 +7,15 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/internal/vxlanguard"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // guardCheck advises of the rules against strangers that an older flannel lacks. It needs the cluster's origin.
@@ -26,7 +26,7 @@ func guardCheck() check {
 		rangesChanged bool
 	}
 	return check{
-		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+		readObjects: func(ctx context.Context, api kube.API) []faults.Finding {
 			set := &appsv1.DaemonSet{ObjectMeta: inSystem(podnetwork.ObjectName)}
 			if api.Get(ctx, set) == nil && len(set.Spec.Template.Spec.Containers) > 0 {
 				pod.settings = vxlanguard.SettingsOf(&set.Spec.Template.Spec)

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/vxlanguard"
 )
 
 func TestAdviceOfMissingGuardsEndsWithAChoice(t *testing.T) {

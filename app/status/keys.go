@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 // keyState is what status shows of encryption at rest and of a rotation.
@@ -27,7 +27,7 @@ func (x *session) keysCheck() check {
 	var keys keyState
 	return check{
 		urgent: true,
-		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+		readObjects: func(ctx context.Context, api kube.API) []faults.Finding {
 			keys = readKeyState(ctx, api, x.limit)
 			return nil
 		},

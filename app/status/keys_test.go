@@ -7,7 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases/shared/rotation"
+	"github.com/hactl/hactl/internal/certs/rotation"
 )
 
 func TestStatusShowsRotation(t *testing.T) {

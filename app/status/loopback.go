@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/certs/autorenew"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/contact"
 )
 
 func (x *session) reportLoopback(ctx context.Context, s *health.Status) {
@@ -20,7 +20,7 @@ func (x *session) reportLoopback(ctx context.Context, s *health.Status) {
 }
 
 // loopbackAdvice names the API servers whose loopback certificate is past its time.
-func loopbackAdvice(ctx context.Context, dial contact.Dial, r *health.Report) (advice []nodeinfo.Action) {
+func loopbackAdvice(ctx context.Context, dial apiprobe.Dial, r *health.Report) (advice []faults.Action) {
 	ends := make([]time.Time, len(r.APIServers.Items))
 	var asking sync.WaitGroup
 	for i, s := range r.APIServers.Items {
@@ -28,7 +28,7 @@ func loopbackAdvice(ctx context.Context, dial contact.Dial, r *health.Report) (a
 			continue
 		}
 		asking.Go(func() {
-			cert, err := contact.Loopback(ctx, dial, strings.TrimPrefix(s.URL, "https://"))
+			cert, err := apiprobe.Loopback(ctx, dial, strings.TrimPrefix(s.URL, "https://"))
 			if err == nil && autorenew.IsPast(cert, r.At) {
 				ends[i] = cert.NotAfter
 			}
@@ -39,7 +39,7 @@ func loopbackAdvice(ctx context.Context, dial contact.Dial, r *health.Report) (a
 		if !ends[i].IsZero() {
 			what := fmt.Sprintf("the API server of %s must restart before its loopback certificate expires on %s, "+
 				"which the timer does only if the API can spare it; there", s.Name, ends[i].UTC().Format(time.DateOnly))
-			advice = append(advice, nodeinfo.RunOn(s.Name, what, "hactl node reboot"))
+			advice = append(advice, faults.RunOn(s.Name, what, "hactl node reboot"))
 		}
 	}
 	return advice

@@ -11,17 +11,17 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/drift"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/controlplane/drift"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/contact"
-	"github.com/hactl/hactl/phases/shared/drain"
 )
 
 // hostLoss is what status needs to say what the loss of a host costs. What cannot be read in time is left out.
@@ -41,7 +41,7 @@ type hostLoss struct {
 func (x *session) lossCheck() check {
 	loss := &hostLoss{}
 	return check{
-		readNodes: func(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
+		readNodes: func(ctx context.Context, api kube.API, nodes []health.Node) []faults.Finding {
 			var reading sync.WaitGroup
 			reading.Go(func() { loss.readDNS(ctx, api, x.limit) })
 			if x.in.Diagnose { // a run asks again and again while it waits, and the list of pods is long
@@ -80,7 +80,7 @@ func (x *session) takeCensus(ctx context.Context, api kube.API) (drain.Census, e
 }
 
 // findSilent connects to the kubelets' port. A machine that runs answers, if only with a refusal.
-func (l *hostLoss) findSilent(ctx context.Context, dial contact.Dial, nodes []health.Node, limit time.Duration) {
+func (l *hostLoss) findSilent(ctx context.Context, dial apiprobe.Dial, nodes []health.Node, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit/2)
 	defer cancel()
 	unready := slices.DeleteFunc(slices.Clone(nodes), func(n health.Node) bool { return n.Ready || n.Address == "" })

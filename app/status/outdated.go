@@ -3,19 +3,19 @@ package status
 import (
 	"context"
 
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 func outdatedCheck() check {
 	var pods []nodeinfo.OutdatedPods
 	return check{
-		readNodes: func(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
+		readNodes: func(ctx context.Context, api kube.API, nodes []health.Node) []faults.Finding {
 			pods = outdatedPods(ctx, api, nodes)
 			return nil
 		},
@@ -42,7 +42,7 @@ func addOutdatedPods(s *health.Status, list []nodeinfo.OutdatedPods) {
 			s.Advice = s.Advice.And(what + "; Kubernetes is replacing them")
 			continue
 		}
-		f := phases.Finding{Code: phases.RolloutStalled, What: what, Why: "their rollout waits for nodes that are not Ready"}
-		s.Findings = append(s.Findings, f.With(nodeinfo.AnyControlPlane.Run("", "hactl upgrade node phase addon").OrFromFile("hactl cluster apply")))
+		f := faults.Finding{Code: faults.RolloutStalled, What: what, Why: "their rollout waits for nodes that are not Ready"}
+		s.Findings = append(s.Findings, f.With(faults.AnyControlPlane.Run("", "hactl upgrade node phase addon").OrFromFile("hactl cluster apply")))
 	}
 }

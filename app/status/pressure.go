@@ -11,30 +11,29 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hactl/hactl/app/status/internal/eviction"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/eviction"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
-const nodePressure phases.Symptom = "node-pressure"
+const nodePressure faults.Symptom = "node-pressure"
 
 // mostMeasured is how many kubelets one status asks for their file systems.
 const mostMeasured = 20
 
 // pressures has the command that shows what causes each condition under which a kubelet evicts pods.
-var pressures = map[corev1.NodeConditionType]nodeinfo.Action{
-	corev1.NodeDiskPressure:   nodeinfo.Here.Look("see which file system lacks space or inodes", "df --output=target,pcent,ipcent"),
-	corev1.NodeMemoryPressure: nodeinfo.Here.Look("see what uses the memory", "ps -eo rss,comm --sort=-rss | head"),
-	corev1.NodePIDPressure:    nodeinfo.Here.Look("see what has the most threads", "ps -eo nlwp,comm --sort=-nlwp | head"),
+var pressures = map[corev1.NodeConditionType]faults.Action{
+	corev1.NodeDiskPressure:   faults.Here.Look("see which file system lacks space or inodes", "df --output=target,pcent,ipcent"),
+	corev1.NodeMemoryPressure: faults.Here.Look("see what uses the memory", "ps -eo rss,comm --sort=-rss | head"),
+	corev1.NodePIDPressure:    faults.Here.Look("see what has the most threads", "ps -eo nlwp,comm --sort=-nlwp | head"),
 }
 
 func (x *session) pressureCheck() check {
-	var advice []nodeinfo.Action
+	var advice []faults.Action
 	return check{
-		readNodes: func(ctx context.Context, api kube.API, _ []health.Node) (findings []phases.Finding) {
+		readNodes: func(ctx context.Context, api kube.API, _ []health.Node) (findings []faults.Finding) {
 			findings, advice = pressure(ctx, api, x.m.Now(), x.limit)
 			return findings
 		},
@@ -44,7 +43,7 @@ func (x *session) pressureCheck() check {
 
 // pressure returns a finding for each condition under which a kubelet evicts pods, and advice for the file systems
 // that are about to cause one. It takes at most the limit, and leaves out what it cannot read.
-func pressure(ctx context.Context, api kube.API, now time.Time, limit time.Duration) (findings []phases.Finding, advice []nodeinfo.Action) {
+func pressure(ctx context.Context, api kube.API, now time.Time, limit time.Duration) (findings []faults.Finding, advice []faults.Action) {
 	var nodes corev1.NodeList
 	if api.List(ctx, &nodes, "", "") != nil {
 		return nil, nil
@@ -60,7 +59,7 @@ func pressure(ctx context.Context, api kube.API, now time.Time, limit time.Durat
 			continue
 		}
 		for _, s := range shortages[n.Name] {
-			advice = append(advice, nodeinfo.RunOn(n.Name, n.Name+": "+s.String()+"; to see what uses them, there", s.Command()))
+			advice = append(advice, faults.RunOn(n.Name, n.Name+": "+s.String()+"; to see what uses them, there", s.Command()))
 		}
 	}
 	if len(findings) > report.Most {
@@ -69,9 +68,9 @@ func pressure(ctx context.Context, api kube.API, now time.Time, limit time.Durat
 			rest = append(rest, f.Node)
 		}
 		rest = slices.Compact(rest)
-		findings = append(findings[:report.Most], phases.Finding{
+		findings = append(findings[:report.Most], faults.Finding{
 			Code: nodePressure, Affected: rest, What: "these nodes are under pressure, too: " + report.Names(rest, report.Most),
-		}.With(nodeinfo.AnyControlPlane.Look("see their conditions", "kubectl describe nodes")))
+		}.With(faults.AnyControlPlane.Look("see their conditions", "kubectl describe nodes")))
 	}
 	return findings, advice
 }
@@ -87,17 +86,17 @@ func has(n corev1.Node, condition corev1.NodeConditionType) bool {
 	})
 }
 
-func pressureFinding(node string, condition corev1.NodeConditionType, shortages []eviction.Shortage) phases.Finding {
-	f := phases.Finding{Code: nodePressure, Node: node, What: fmt.Sprintf("%s has %s, so its kubelet evicts pods and admits no new ones", node, condition)}
+func pressureFinding(node string, condition corev1.NodeConditionType, shortages []eviction.Shortage) faults.Finding {
+	f := faults.Finding{Code: nodePressure, Node: node, What: fmt.Sprintf("%s has %s, so its kubelet evicts pods and admits no new ones", node, condition)}
 	if condition != corev1.NodeDiskPressure || len(shortages) == 0 {
 		look := pressures[condition]
-		return f.With(nodeinfo.LookOn(node, "on "+node+", "+look.Text, look.Command),
-			nodeinfo.Say("if the shortage is over, wait: the kubelet keeps the condition for five minutes by default"))
+		return f.With(faults.LookOn(node, "on "+node+", "+look.Text, look.Command),
+			faults.Say("if the shortage is over, wait: the kubelet keeps the condition for five minutes by default"))
 	}
 	var reasons []string
 	for _, s := range shortages {
 		reasons = append(reasons, s.String())
-		f = f.With(nodeinfo.RunOn(node, "delete or move what is not needed; to see what uses them, on "+node, s.Command()))
+		f = f.With(faults.RunOn(node, "delete or move what is not needed; to see what uses them, on "+node, s.Command()))
 	}
 	f.Why = strings.Join(reasons, "\n")
 	return f

@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -18,7 +17,7 @@ func reportProxy(_ context.Context, s *health.Status) {
 
 // proxyFindings names the proxy if the API cannot be read and its requests go through
 // one. The probes of single servers connect directly, so they may still succeed.
-func proxyFindings(r *health.Report, proxy func(*http.Request) (*url.URL, error)) []phases.Finding {
+func proxyFindings(r *health.Report, proxy func(*http.Request) (*url.URL, error)) []faults.Finding {
 	if r.Nodes.Error == "" {
 		return nil
 	}
@@ -37,9 +36,9 @@ func proxyFindings(r *health.Report, proxy func(*http.Request) (*url.URL, error)
 		return nil
 	}
 	slices.Sort(hosts)
-	return []phases.Finding{{
-		Code: phases.ProxyInterferes,
+	return []faults.Finding{{
+		Code: faults.ProxyInterferes,
 		What: "requests to the API go through the proxy " + through + ", and fail",
-		Fix:  nodeinfo.Words("add " + strings.Join(slices.Compact(hosts), ",") + " to NO_PROXY, or unset HTTPS_PROXY and https_proxy"),
+		Fix:  faults.Words("add " + strings.Join(slices.Compact(hosts), ",") + " to NO_PROXY, or unset HTTPS_PROXY and https_proxy"),
 	}}
 }

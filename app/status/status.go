@@ -11,15 +11,15 @@ import (
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // Input is what Status needs from its caller.
@@ -103,7 +103,7 @@ func (x *session) task(ctx context.Context) (*health.Task, error) {
 		if localbalancer.Installed(ctx, m.Host) {
 			fixes = append(fixes, "to see which API servers this worker can reach: hactl lb agent status")
 		}
-		return nil, phases.CodeUsage.Fault(none.Error(), nil, fixes...)
+		return nil, faults.CodeUsage.Fault(none.Error(), nil, fixes...)
 	}
 	names, err := m.Names(ctx)
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 // TestStatusOfOtherCluster: what answers is not the etcd whose data this node
@@ -83,7 +83,7 @@ func TestStatusWithoutCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewWorld(t)
 		_, err := Status(t.Context(), &app.App{Ports: w.Ports()}, Input{})
-		if err == nil || app.Explain(err).Code != phases.CodeUsage || len(app.Explain(err).Fix) == 0 {
+		if err == nil || app.Explain(err).Code != faults.CodeUsage || len(app.Explain(err).Fix) == 0 {
 			t.Errorf("a node that knows no cluster: %v", err)
 		}
 	})

@@ -13,31 +13,31 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/internal/registries"
-	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/usercopy"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/registries"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // reportTraps adds what does no harm on this control plane today, but will at its next change.
 func (x *session) reportTraps(ctx context.Context, s *health.Status) {
 	files := x.m.Host
-	var fault *phases.Fault
+	var fault *faults.Fault
 	if errors.As(nodefiles.CheckManifests(ctx, files, staticpods.Components()...), &fault) {
 		s.Findings = append(s.Findings, finding(fault))
 	}
 	if err := kubeletconf.Read(ctx, files).Unreadable; err != nil && !errors.Is(err, fs.ErrPermission) {
-		s.Findings = append(s.Findings, finding(phases.CodeFailed.Fault(
+		s.Findings = append(s.Findings, finding(faults.CodeFailed.Fault(
 			"the kubelet's configuration cannot be read", err, "correct it before the kubelet restarts")))
 	}
 	pod, err := staticpod.Read(ctx, files, config.ManifestsDir, etcdmember.PodName)
@@ -69,10 +69,10 @@ func inSystem(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name}
 }
 
-func finding(err error) phases.Finding {
+func finding(err error) faults.Finding {
 	x := app.Explain(err)
 	what := strings.TrimSuffix(x.What+": "+textfile.Foreign(x.Why), ": ") // scripts read the cause from it
-	return phases.Finding{Code: phases.ConfigUnusable, What: what, Fix: x.Fix}
+	return faults.Finding{Code: faults.ConfigUnusable, What: what, Fix: x.Fix}
 }
 
 // reportRegistries advises if containerd does not use hactl's settings. hactl cluster asks each host itself.

@@ -15,8 +15,8 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // deadWebhook is a cluster that admits no pod.

@@ -4,16 +4,16 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
 )
 
 // reportUnfinished names the operations that have not ended on this node, unless the status has its own words for
 // them. It names none while a command runs.
 func (x *session) reportUnfinished(ctx context.Context, s *health.Status) {
-	var advice []nodeinfo.Action
+	var advice []faults.Action
 	for _, p := range state.Unfinished(ctx, host.AsFiles(x.m.Host), "").Advised() {
 		shown := p.Op == state.AddressChange || p.Op == state.CARotation && s.Rotation != nil
 		if a := p.Action().Under(p.What()); (!shown || p.Unreadable != "") && !slices.Contains(advice, a) {

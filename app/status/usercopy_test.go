@@ -15,16 +15,16 @@ import (
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host"
 )
 
 func TestCommandsNameAStaleCopyOfAdminConf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const admin, copied = "/etc/kubernetes/admin.conf", "/root/.kube/config"
 		var said string
-		hear := func(e phases.Event) { said += e.Reason + "\n" }
+		hear := func(e workflow.Event) { said += e.Reason + "\n" }
 		names := func(command string, want bool, err error) {
 			t.Helper()
 			if err != nil || strings.Contains(said, "-o root "+admin+" "+copied) != want {

@@ -4,19 +4,19 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hactl/hactl/phases"
-	podcheck "github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/drain"
+	podcheck "github.com/hactl/hactl/phases/health/check"
 )
 
 // signalsCheck reads what the kubelets report of the pods of the network, of DNS and of the control plane.
 func (x *session) signalsCheck() check {
 	var network, components podcheck.Signals
 	return check{
-		readNodes: func(ctx context.Context, api kube.API, _ []health.Node) []phases.Finding {
+		readNodes: func(ctx context.Context, api kube.API, _ []health.Node) []faults.Finding {
 			network = podcheck.FailingPods(ctx, api, x.m.Now())
 			if x.in.Diagnose { // a run goes by what the components answer themselves
 				components = podcheck.FailingComponents(ctx, api, x.m.Now())
@@ -29,7 +29,7 @@ func (x *session) signalsCheck() check {
 		report: func(_ context.Context, s *health.Status) {
 			s.Starting = slices.Concat(s.Starting, network.Starting, components.Starting)
 			for _, f := range components.Findings {
-				saysMore := func(other phases.Finding) bool { return other.Code == phases.MachineDown && other.Node == f.Node }
+				saysMore := func(other faults.Finding) bool { return other.Code == faults.MachineDown && other.Node == f.Node }
 				if !slices.ContainsFunc(s.Findings, saysMore) {
 					s.Findings = append(s.Findings, f)
 				}
@@ -38,7 +38,7 @@ func (x *session) signalsCheck() check {
 	}
 }
 
-func (x *session) unreachableKubelets(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
+func (x *session) unreachableKubelets(ctx context.Context, api kube.API, nodes []health.Node) []faults.Finding {
 	var ready []string
 	for _, n := range nodes {
 		if n.Ready {
@@ -52,7 +52,7 @@ func (x *session) unreachableKubelets(ctx context.Context, api kube.API, nodes [
 func (x *session) policiesCheck() check {
 	var found podnetwork.Enforcement
 	return check{
-		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+		readObjects: func(ctx context.Context, api kube.API) []faults.Finding {
 			found = podnetwork.ReadEnforcement(ctx, api, x.m.Now())
 			if x.onNode() && x.in.Kubeconfig == "" && podnetwork.HasPolicyRules(ctx, x.m.Host) {
 				found.NoteLeftRules()
@@ -73,7 +73,7 @@ func (x *session) policiesCheck() check {
 func awaitedCheck() check {
 	var nodes []string
 	return check{
-		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+		readObjects: func(ctx context.Context, api kube.API) []faults.Finding {
 			drains, _ := drain.Remembered(ctx, api) // each drain asks again, and fails without an answer
 			for _, d := range drains {
 				nodes = append(nodes, d.Node)

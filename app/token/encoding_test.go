@@ -13,10 +13,10 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/shared/sharedsecret"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/bootstrap/sharedsecret"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
+	"github.com/hactl/hactl/phases/bootstrap/token"
 )
 
 const markedShared = "\ufeff" + knownShared + "\r\n"
@@ -40,7 +40,7 @@ func TestUndecodedSharedSecret(t *testing.T) {
 		}
 		raw, err := sharedsecret.Parse("K10" + config.Secret(strings.Repeat("0", 64)) + "::server:\ufeff" + knownShared)
 		must(err)
-		ctx, quiet, first := t.Context(), func(phases.Event) {}, apptest.NewWorld(t)
+		ctx, quiet, first := t.Context(), func(workflow.Event) {}, apptest.NewWorld(t)
 		first.Must(sharedInput())
 		info := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-public", Name: "cluster-info"}}
 		must(first.API.Get(ctx, info))

@@ -6,11 +6,11 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/joincommand"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/sharedsecret"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/bootstrap/sharedsecret"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/joincommand"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
 )
 
 // NewSharedSecret returns a random secret that no cluster knows yet.
@@ -24,7 +24,7 @@ type sharing struct {
 
 // RotateShared lets nodes join with a shared secret, and no longer with earlier ones.
 // Without a value, it makes one, which only the result has.
-func RotateShared(ctx context.Context, a *app.App, access app.Access, in app.SharedSecret, notify func(phases.Event)) (*token.SharedResult, error) {
+func RotateShared(ctx context.Context, a *app.App, access app.Access, in app.SharedSecret, notify func(workflow.Event)) (*token.SharedResult, error) {
 	made := config.Secret("")
 	if in.Value == "" {
 		made = sharedsecret.Generate()
@@ -55,13 +55,13 @@ func RotateShared(ctx context.Context, a *app.App, access app.Access, in app.Sha
 	}
 	s.share = token.Share{API: m.API, Limit: s.publish.Limit, Token: token.Shared(secret.Token, in.TTL)}
 	s.publish.Owner = token.Secret(s.share.Token, m.Now())
-	upload := phases.Lift(publish.CertsPhase(), func(s *sharing) *publish.Task { return &s.publish })
+	upload := workflow.Lift(publish.CertsPhase(), func(s *sharing) *publish.Task { return &s.publish })
 	upload.Observe = nil // so that the same secret gets a new end
-	list := []phases.Phase[sharing]{upload, phases.Lift(token.SharePhase(), func(s *sharing) *token.Share { return &s.share })}
+	list := []workflow.Phase[sharing]{upload, workflow.Lift(token.SharePhase(), func(s *sharing) *token.Share { return &s.share })}
 	if in.TTL == 0 {
 		notify(tokenWarning(m, app.EndlessSecret))
 	}
-	if err := phases.Run(ctx, list, s, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, s, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, access.ExplainPhase(err)
 	}
 	r := &token.SharedResult{DryRun: m.Report()}
@@ -75,7 +75,7 @@ func RotateShared(ctx context.Context, a *app.App, access app.Access, in app.Sha
 }
 
 // ShowShared returns what is derived from the cluster's shared secret.
-func ShowShared(ctx context.Context, a *app.App, access app.Access, value config.Secret, notify func(phases.Event)) (*token.SharedValues, error) {
+func ShowShared(ctx context.Context, a *app.App, access app.Access, value config.Secret, notify func(workflow.Event)) (*token.SharedValues, error) {
 	secret, err := sharedsecret.Parse(value)
 	if err != nil {
 		return nil, err

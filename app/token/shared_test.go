@@ -13,9 +13,10 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/discovery"
-	"github.com/hactl/hactl/phases/shared/sharedsecret"
+	"github.com/hactl/hactl/internal/bootstrap/sharedsecret"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/discovery"
 )
 
 const knownShared = config.Secret("lb-cluster-gd")
@@ -88,24 +89,24 @@ func TestSharedSecretRefused(t *testing.T) {
 		reason string
 		in     bootstrap.JoinInput
 		change func(*apptest.JoinWorld)
-		code   phases.Code
+		code   faults.Code
 		what   string
 	}{
 		"Impostor": {"it has the token, and so signed its own CA", sharedJoin(knownShared, false), func(w *apptest.JoinWorld) {
 			other := apptest.NewAuthority(w.T, w.Now(), "kubernetes")
 			w.Found = func(f *discovery.Found) { f.CA = []byte(other.PEM) }
-		}, phases.CodeUnsafe, "has not the CA"},
+		}, faults.CodeUnsafe, "has not the CA"},
 		"Beside": {"it signed the cluster's CA next to its own", sharedJoin(knownShared, false), func(w *apptest.JoinWorld) {
 			other := apptest.NewAuthority(w.T, w.Now(), "kubernetes")
 			w.Found = func(f *discovery.Found) { f.CA = append([]byte(other.PEM), f.CA...) }
-		}, phases.CodeUnsafe, "does not belong to the cluster"},
+		}, faults.CodeUnsafe, "does not belong to the cluster"},
 		"OtherKey": {"the certificates were uploaded again", sharedJoin(knownShared, false), func(w *apptest.JoinWorld) {
 			if _, _, err := createTokens(w.T.Context(), w.First, tokenInput("", UploadedJoin)); err != nil {
 				w.T.Fatal(err)
 			}
-		}, phases.CodeFailed, "does not open the certificates"},
-		"WorkerOnly": {"it does not open the certificates", sharedJoin(config.Secret("K10"+digest+"::abcdef.0123456789abcdef"), true), nil, phases.CodeUsage, "only workers"},
-		"Both":       {"they contradict each other", func() bootstrap.JoinInput { in := apptest.Worker(); in.Shared = knownShared; return in }(), nil, phases.CodeUsage, "together"},
+		}, faults.CodeFailed, "does not open the certificates"},
+		"WorkerOnly": {"it does not open the certificates", sharedJoin(config.Secret("K10"+digest+"::abcdef.0123456789abcdef"), true), nil, faults.CodeUsage, "only workers"},
+		"Both":       {"they contradict each other", func() bootstrap.JoinInput { in := apptest.Worker(); in.Shared = knownShared; return in }(), nil, faults.CodeUsage, "together"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -135,7 +136,7 @@ func TestSharedSecretAgain(t *testing.T) {
 		w.MustJoin(sharedJoin(knownShared, false))
 		other := apptest.NewAuthority(t, w.Now(), "kubernetes")
 		w.Found = func(f *discovery.Found) { f.CA = append([]byte(other.PEM), f.CA...) }
-		if _, _, err := w.Join(t.Context(), sharedJoin(knownShared, false), nil); err == nil || app.Explain(err).Code != phases.CodeUnsafe {
+		if _, _, err := w.Join(t.Context(), sharedJoin(knownShared, false), nil); err == nil || app.Explain(err).Code != faults.CodeUnsafe {
 			t.Errorf("an impostor is accepted: %v", err)
 		}
 	})
@@ -156,7 +157,7 @@ func TestRotateShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewJoinWorld(t)
 		rotate := func(in app.SharedSecret) config.Secret {
-			r, err := RotateShared(t.Context(), &app.App{Ports: w.First.Ports()}, apptest.Access(), in, func(phases.Event) {})
+			r, err := RotateShared(t.Context(), &app.App{Ports: w.First.Ports()}, apptest.Access(), in, func(workflow.Event) {})
 			if err != nil {
 				t.Fatal(app.Explain(err))
 			}
@@ -167,12 +168,12 @@ func TestRotateShared(t *testing.T) {
 		}
 		rotate(app.SharedSecret{Value: knownShared, TTL: time.Hour, AllowWeak: true})
 		rotate(app.SharedSecret{Value: knownShared, TTL: 24 * time.Hour, AllowWeak: true})
-		v, err := ShowShared(t.Context(), &app.App{Ports: w.First.Ports()}, apptest.Access(), knownShared, func(phases.Event) {})
+		v, err := ShowShared(t.Context(), &app.App{Ports: w.First.Ports()}, apptest.Access(), knownShared, func(workflow.Event) {})
 		if err != nil || !v.Accepted || v.Expires.Sub(w.Now()) < 23*time.Hour {
 			t.Errorf("the secret is accepted: %+v, %v", v, err)
 		}
 		fresh := rotate(app.SharedSecret{})
-		if v, err := ShowShared(t.Context(), &app.App{Ports: w.First.Ports()}, apptest.Access(), knownShared, func(phases.Event) {}); err != nil || v.Accepted {
+		if v, err := ShowShared(t.Context(), &app.App{Ports: w.First.Ports()}, apptest.Access(), knownShared, func(workflow.Event) {}); err != nil || v.Accepted {
 			t.Errorf("the old secret is still accepted: %v", err)
 		}
 		w.MustJoin(sharedJoin(fresh, true))

@@ -9,11 +9,12 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/joincommand"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/joincommand"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/machine/preflight"
 )
 
 // JoinKind is who a join command is for.
@@ -50,7 +51,7 @@ type creation struct {
 }
 
 // Create adds bootstrap tokens to the cluster.
-func Create(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*token.Created, error) {
+func Create(ctx context.Context, a *app.App, in Input, notify func(workflow.Event)) (*token.Created, error) {
 	if err := in.validate(); err != nil {
 		return nil, err
 	}
@@ -68,19 +69,19 @@ func Create(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 	if err := prepareJoin(ctx, m, in, s, notify); err != nil {
 		return nil, in.Explain(err)
 	}
-	list := []phases.Phase[creation]{phases.Lift(token.CreatePhase(), func(s *creation) *token.Creation { return &s.token })}
+	list := []workflow.Phase[creation]{workflow.Lift(token.CreatePhase(), func(s *creation) *token.Creation { return &s.token })}
 	if in.Join == UploadedJoin {
-		upload := phases.Lift(publish.CertsPhase(), func(s *creation) *publish.Task { return &s.publish })
+		upload := workflow.Lift(publish.CertsPhase(), func(s *creation) *publish.Task { return &s.publish })
 		list = slices.Insert(list, 0, upload)
 	} else {
 		all := notify // there is one thing to do, and its result shows it
-		notify = func(e phases.Event) {
-			if e.Kind == phases.Warning {
+		notify = func(e workflow.Event) {
+			if e.Kind == workflow.Warning {
 				all(e)
 			}
 		}
 	}
-	if err := phases.Run(ctx, list, s, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := workflow.Run(ctx, list, s, workflow.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, in.ExplainPhase(err)
 	}
 	return tokenResult(m, in, s), nil
@@ -100,7 +101,7 @@ func (in *Input) validate() error {
 	}
 	for _, t := range in.Tokens {
 		if !slices.Contains(t.Usages, "signing") || !slices.Contains(t.Usages, "authentication") {
-			return phases.CodeUsage.Fault("a node cannot join with a token that lacks one of the usages signing and authentication", nil,
+			return faults.CodeUsage.Fault("a node cannot join with a token that lacks one of the usages signing and authentication", nil,
 				"leave out --usages, or leave out the join command")
 		}
 	}
@@ -109,7 +110,7 @@ func (in *Input) validate() error {
 
 // Delete removes the tokens with these IDs; whole tokens select
 // their IDs. The result is valid also after an error.
-func Delete(ctx context.Context, a *app.App, access app.Access, typed []config.Secret, notify func(phases.Event)) (*token.Deleted, error) {
+func Delete(ctx context.Context, a *app.App, access app.Access, typed []config.Secret, notify func(workflow.Event)) (*token.Deleted, error) {
 	ids, err := token.ParseIDs(typed)
 	if err != nil {
 		return nil, err
@@ -125,7 +126,7 @@ func Delete(ctx context.Context, a *app.App, access app.Access, typed []config.S
 }
 
 // List lists the bootstrap tokens of the cluster, by ID.
-func List(ctx context.Context, a *app.App, access app.Access, notify func(phases.Event)) (*token.Listed, error) {
+func List(ctx context.Context, a *app.App, access app.Access, notify func(workflow.Event)) (*token.Listed, error) {
 	m := app.NewMachine(a.Ports, access.DryRun)
 	defer m.Close()
 	if err := m.AwaitAPI(ctx, access, notify); err != nil {
@@ -162,7 +163,7 @@ func tokenResult(m *app.Machine, in Input, s *creation) *token.Created {
 
 // prepareJoin reads from the cluster what join commands consist of, before
 // anything is changed.
-func prepareJoin(ctx context.Context, m *app.Machine, in Input, s *creation, notify func(phases.Event)) error {
+func prepareJoin(ctx context.Context, m *app.Machine, in Input, s *creation, notify func(workflow.Event)) error {
 	if in.Join == NoJoin {
 		return nil
 	}
@@ -183,7 +184,7 @@ func prepareJoin(ctx context.Context, m *app.Machine, in Input, s *creation, not
 	}
 	cluster := s.publish.Cluster
 	if cluster.ControlPlaneEndpoint.IsZero() {
-		return phases.CodeUsage.Fault("the cluster has no control-plane endpoint, so no further control plane can join it", errors.New("controlPlaneEndpoint in ConfigMap kube-system/kubeadm-config is not set"),
+		return faults.CodeUsage.Fault("the cluster has no control-plane endpoint, so no further control plane can join it", errors.New("controlPlaneEndpoint in ConfigMap kube-system/kubeadm-config is not set"),
 			"for a cluster of several control planes: hactl init --control-plane-endpoint lb.example.com:6443")
 	}
 	if in.Join == UploadedJoin {
@@ -205,18 +206,18 @@ func uploadTask(ctx context.Context, m *app.Machine, key config.Secret) (publish
 
 // checkKey warns of a certificate key that opens nothing: the command is
 // still what the user asked for.
-func checkKey(ctx context.Context, m *app.Machine, in Input, notify func(phases.Event)) error {
+func checkKey(ctx context.Context, m *app.Machine, in Input, notify func(workflow.Event)) error {
 	err := publish.CheckKey(ctx, m.API, in.CertificateKey, m.Now())
-	var unusable *phases.Fault
-	if errors.As(err, &unusable) && unusable.Exit != phases.CodeUsage {
+	var unusable *faults.Fault
+	if errors.As(err, &unusable) && unusable.Exit != faults.CodeUsage {
 		notify(tokenWarning(m, unusable.What+", so no control plane can join with this command; upload them with: hactl init phase upload-certs --upload-certs --certificate-key-file FILE, or let hactl token create --control-plane do both"))
 		return nil
 	}
 	return err
 }
 
-func tokenWarning(m *app.Machine, reason string) phases.Event {
-	return phases.Event{Phase: "token", Kind: phases.Warning, At: m.Now(), Reason: reason}
+func tokenWarning(m *app.Machine, reason string) workflow.Event {
+	return workflow.Event{Phase: "token", Kind: workflow.Warning, At: m.Now(), Reason: reason}
 }
 
 func (s *creation) command(program string, in Input, value config.Secret) config.Secret {

@@ -27,10 +27,11 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/token"
 )
 
 const secondToken = config.Secret("second.0123456789abcdef")
@@ -45,7 +46,7 @@ func tokenInput(value config.Secret, join JoinKind) Input {
 // createTokens runs Create and returns what was told as text.
 func createTokens(ctx context.Context, w *apptest.World, in Input) (*token.Created, string, error) {
 	var told strings.Builder
-	r, err := Create(ctx, &app.App{Ports: w.Ports()}, in, func(e phases.Event) { fmt.Fprintf(&told, "%+v\n", e) })
+	r, err := Create(ctx, &app.App{Ports: w.Ports()}, in, func(e workflow.Event) { fmt.Fprintf(&told, "%+v\n", e) })
 	return r, told.String(), err
 }
 
@@ -129,43 +130,43 @@ func TestCreateTokenRefuses(t *testing.T) {
 		reason string
 		in     Input
 		change func(*testing.T, *apptest.World)
-		code   phases.Code
+		code   faults.Code
 	}{
-		"Shape":  {"the API server would ignore it", tokenInput("Abcdef.0123456789abcdef", NoJoin), nil, phases.CodeUsage},
-		"Public": {"tutorials have it", tokenInput(config.KubeadmExampleToken, NoJoin), nil, phases.CodePreflight},
-		"Taken":  {"it is there", tokenInput(apptest.KnownToken, NoJoin), nil, phases.CodeFailed},
-		"Usages": {"a node could not verify the cluster", Input{Access: apptest.Access(), Tokens: []config.Token{{Usages: []string{"authentication"}}}, Join: WorkerJoin}, nil, phases.CodeUsage},
+		"Shape":  {"the API server would ignore it", tokenInput("Abcdef.0123456789abcdef", NoJoin), nil, faults.CodeUsage},
+		"Public": {"tutorials have it", tokenInput(config.KubeadmExampleToken, NoJoin), nil, faults.CodePreflight},
+		"Taken":  {"it is there", tokenInput(apptest.KnownToken, NoJoin), nil, faults.CodeFailed},
+		"Usages": {"a node could not verify the cluster", Input{Access: apptest.Access(), Tokens: []config.Token{{Usages: []string{"authentication"}}}, Join: WorkerJoin}, nil, faults.CodeUsage},
 		"NoInfo": {"a node would find no cluster", tokenInput("", WorkerJoin), func(t *testing.T, w *apptest.World) {
 			w.Without(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-public", Name: "cluster-info"}})
-		}, phases.CodeFailed},
+		}, faults.CodeFailed},
 		"NoConfig": {"the endpoint is not known", tokenInput("", UploadedJoin), func(t *testing.T, w *apptest.World) {
 			w.Without(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "kubeadm-config"}})
-		}, phases.CodeFailed},
+		}, faults.CodeFailed},
 		"NoEndpoint": {"there is one control plane for ever", tokenInput("", UploadedJoin), func(t *testing.T, w *apptest.World) {
 			if err := w.API.Set(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "kubeadm-config"},
 				Data: map[string]string{"ClusterConfiguration": "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n"}}); err != nil {
 				t.Fatal(err)
 			}
-		}, phases.CodeUsage},
-		"BadKey": {"it opens nothing, ever", Input{Access: apptest.Access(), Tokens: tokenInput("", NoJoin).Tokens, Join: ControlPlaneJoin, CertificateKey: "00"}, nil, phases.CodeUsage},
+		}, faults.CodeUsage},
+		"BadKey": {"it opens nothing, ever", Input{Access: apptest.Access(), Tokens: tokenInput("", NoJoin).Tokens, Join: ControlPlaneJoin, CertificateKey: "00"}, nil, faults.CodeUsage},
 		"NotHere": {"a worker has no certificates", tokenInput("", UploadedJoin), func(t *testing.T, w *apptest.World) {
 			w.Gone("/etc/kubernetes/pki/ca.crt")
-		}, phases.CodeFailed},
+		}, faults.CodeFailed},
 		"OtherCluster": {"its keys would go to another cluster", tokenInput("", UploadedJoin), func(t *testing.T, w *apptest.World) {
 			other := apptest.NewAuthority(t, w.Now(), "kubernetes")
 			w.File("/etc/kubernetes/pki/ca.crt", other.PEM, 0o644)
-		}, phases.CodeUnsafe},
+		}, faults.CodeUnsafe},
 		"ExternalCA": {"there is no key to upload", tokenInput("", UploadedJoin), func(t *testing.T, w *apptest.World) {
 			w.Gone("/etc/kubernetes/pki/ca.key")
-		}, phases.CodeUsage},
+		}, faults.CodeUsage},
 		"Forbidden": {"the user is no administrator", tokenInput("", NoJoin), func(_ *testing.T, w *apptest.World) {
 			w.API.Intercept(func(kube.Verb, runtime.Object) error {
 				return apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "x", errors.New("no"))
 			})
-		}, phases.CodeFailed},
+		}, faults.CodeFailed},
 		"Down": {"nobody answers", tokenInput("", NoJoin), func(_ *testing.T, w *apptest.World) {
 			w.API.HandleRaw("/readyz", func() ([]byte, error) { return nil, syscall.ECONNREFUSED })
-		}, phases.CodeTimeout},
+		}, faults.CodeTimeout},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -264,14 +265,14 @@ func TestDeleteTokens(t *testing.T) {
 		typed   []config.Secret
 		dryRun  bool
 		want    token.Deleted
-		code    phases.Code // 0: none
+		code    faults.Code // 0: none
 		deleted bool
 	}{
 		"ID":     {"it is enough", []config.Secret{"abcdef"}, false, token.Deleted{Deleted: []string{"abcdef"}, NotFound: []string{}}, 0, true},
 		"Token":  {"it stands for its ID", []config.Secret{apptest.KnownToken, "abcdef"}, false, token.Deleted{Deleted: []string{"abcdef"}, NotFound: []string{}}, 0, true},
-		"Some":   {"the others are deleted", []config.Secret{"zzzzzz", "abcdef"}, false, token.Deleted{Deleted: []string{"abcdef"}, NotFound: []string{"zzzzzz"}}, phases.CodeFailed, true},
-		"None":   {"there is none", []config.Secret{"zzzzzz"}, false, token.Deleted{Deleted: []string{}, NotFound: []string{"zzzzzz"}}, phases.CodeFailed, false},
-		"Typo":   {"nothing is done by half", []config.Secret{"abcdef", "typo"}, false, token.Deleted{}, phases.CodeUsage, false},
+		"Some":   {"the others are deleted", []config.Secret{"zzzzzz", "abcdef"}, false, token.Deleted{Deleted: []string{"abcdef"}, NotFound: []string{"zzzzzz"}}, faults.CodeFailed, true},
+		"None":   {"there is none", []config.Secret{"zzzzzz"}, false, token.Deleted{Deleted: []string{}, NotFound: []string{"zzzzzz"}}, faults.CodeFailed, false},
+		"Typo":   {"nothing is done by half", []config.Secret{"abcdef", "typo"}, false, token.Deleted{}, faults.CodeUsage, false},
 		"DryRun": {"it stays", []config.Secret{"abcdef"}, true, token.Deleted{Deleted: []string{"abcdef"}, NotFound: []string{}}, 0, false},
 	}
 	for name, c := range cases {
@@ -279,7 +280,7 @@ func TestDeleteTokens(t *testing.T) {
 			apptest.Cluster(t, func(t *testing.T, w *apptest.World) {
 				a := apptest.Access()
 				a.DryRun = c.dryRun
-				got, err := Delete(t.Context(), &app.App{Ports: w.Ports()}, a, c.typed, func(phases.Event) {})
+				got, err := Delete(t.Context(), &app.App{Ports: w.Ports()}, a, c.typed, func(workflow.Event) {})
 				if (err != nil) != (c.code != 0) || err != nil && app.Explain(err).Code != c.code {
 					t.Errorf("%s: %v", c.reason, err)
 				}
@@ -314,7 +315,7 @@ func TestListTokens(t *testing.T) {
 			t.Fatal(err)
 		}
 		var warnings []string
-		l, err := List(t.Context(), &app.App{Ports: w.Ports()}, apptest.Access(), func(e phases.Event) { warnings = append(warnings, e.Reason) })
+		l, err := List(t.Context(), &app.App{Ports: w.Ports()}, apptest.Access(), func(e workflow.Event) { warnings = append(warnings, e.Reason) })
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}

@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/drift"
-	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/controlplane/drift"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // isAddonEdit reports whether a difference is one that a change of the configuration can keep. The

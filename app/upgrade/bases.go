@@ -11,8 +11,8 @@ import (
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // bases returns what this node's files and the addons may have been before manual changes, the

@@ -14,12 +14,13 @@ import (
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/node/kubelet"
 	"github.com/hactl/hactl/phases/upgrade"
 	"github.com/hactl/hactl/templates/patch"
 )
@@ -92,7 +93,7 @@ func (x *session) overwriteEdits(s *Upgrading) error {
 	for _, name := range slices.Sorted(maps.Keys(s.edits)) {
 		for _, e := range s.edits[name] {
 			if strings.HasSuffix(e.Field, "[--etcd-servers]") {
-				return phases.CodeUnsafe.Fault("--etcd-servers was changed by hand, and the configuration may name another etcd",
+				return faults.CodeUnsafe.Fault("--etcd-servers was changed by hand, and the configuration may name another etcd",
 					fmt.Errorf("it is %s, and would become %s", e.Live, e.Next),
 					"to keep it: hactl diff --adopt "+name, "or correct ConfigMap kube-system/kubeadm-config")
 			}
@@ -135,7 +136,7 @@ func (s *Upgrading) conflicts(context.Context) error {
 	if len(s.unwritable) == 0 {
 		return s.edits.Conflicts()
 	}
-	return errors.Join(s.edits.Conflicts(), phases.CodePreflight.Fault(
+	return errors.Join(s.edits.Conflicts(), faults.CodePreflight.Fault(
 		kubeletFile+" has to change, and would lose "+strings.Join(s.unwritable, ", "),
 		errors.New("hactl writes neither unknown fields nor empty lists and maps"),
 		"make the other changes in the file yourself: hactl upgrade diff shows them",
@@ -143,7 +144,7 @@ func (s *Upgrading) conflicts(context.Context) error {
 }
 
 // limitEdits forgets the manual changes of what the selected phases do not write.
-func (s *Upgrading) limitEdits(o phases.Options) {
+func (s *Upgrading) limitEdits(o workflow.Options) {
 	runs := func(name string) bool {
 		named := func(p string) bool { return p == preflight.UpgradePhase().Name || strings.HasPrefix(p, name) }
 		return !slices.Contains(o.Skip, name) && (len(o.Only) == 0 || slices.ContainsFunc(o.Only, named))

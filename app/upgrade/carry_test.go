@@ -8,8 +8,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 func (p *plane) wants(file string, texts ...string) {
@@ -44,7 +44,7 @@ func TestUpgradeKeepsEdits(t *testing.T) {
 			t.Error("kube-proxy has lost its server")
 		}
 		p.editConfigMap("kubelet-config", "kubelet", "kind:", "podPidsLimit: 4000\nkind:")
-		p.refused(p.upgrade, phases.CodePreflight, "would lose evictionHard")
+		p.refused(p.upgrade, faults.CodePreflight, "would lose evictionHard")
 	})
 }
 
@@ -83,11 +83,11 @@ func TestUpgradeConflict(t *testing.T) {
 			p.must(p.apply(verbosity("1")))
 			p.edit(schedulerFile, "--v=1", "--v=2")
 			p.editConfigMap("kubeadm-config", "ClusterConfiguration", `"1"`, `"3"`)
-			p.refused(p.upgrade, phases.CodePreflight, "--v=2", "--v=3", "diff --adopt", "diff --drop")
+			p.refused(p.upgrade, faults.CodePreflight, "--v=2", "--v=3", "diff --adopt", "diff --drop")
 			p.refused(func() error {
 				_, err := p.upgradeWith(UpgradeInput{Only: []string{"control-plane"}})
 				return err
-			}, phases.CodePreflight, "--v=2", "--v=3")
+			}, faults.CodePreflight, "--v=2", "--v=3")
 			p.must(p.diff(settle))
 			p.must(p.upgrade())
 			p.wants(schedulerFile, want, "v1.37.2")
@@ -108,9 +108,9 @@ func TestUpgradeOverwrites(t *testing.T) {
 			t.Errorf("the warnings are %q", p.warnings)
 		}
 		p.moveEtcd()
-		p.refused(overwrite, phases.CodeUnsafe, "/var/lib/restored")
+		p.refused(overwrite, faults.CodeUnsafe, "/var/lib/restored")
 		p.edit(serverFile, "127.0.0.1:2379", "10.0.0.31:2379")
-		p.refused(overwrite, phases.CodeUnsafe, "--etcd-servers")
+		p.refused(overwrite, faults.CodeUnsafe, "--etcd-servers")
 	})
 }
 
@@ -128,7 +128,7 @@ func TestUpgradeLeavesForeignAddons(t *testing.T) {
 				t.Errorf("%s was written", name)
 			}
 		}
-		p.refused(func() error { return p.apply(clusterDoc + "dns: {imageTag: v9.0.0}\n") }, phases.CodePreflight, "Helm")
+		p.refused(func() error { return p.apply(clusterDoc + "dns: {imageTag: v9.0.0}\n") }, faults.CodePreflight, "Helm")
 	})
 }
 
@@ -136,7 +136,7 @@ func TestApplyOverridden(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		p.edit(schedulerFile, "- --leader-elect=true", "- --leader-elect=true\n    - --v=5")
 		p.must(p.diff(DiffInput{Adopt: true}))
-		p.refused(func() error { return p.apply(verbosity("1")) }, phases.CodePreflight, "--v", "no effect")
+		p.refused(func() error { return p.apply(verbosity("1")) }, faults.CodePreflight, "--v", "no effect")
 		p.must(p.apply(verbosity("5")))
 	})
 }

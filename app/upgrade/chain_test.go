@@ -13,10 +13,10 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 const fetchKubelet = "upgrade node --kubelet --replace-kubelet --drain"
@@ -119,7 +119,7 @@ func TestDroppedRuntimeConfig(t *testing.T) {
 		if problems := p.plan("v1.37.1").Problems; len(problems) != 1 || !strings.Contains(problems[0], dropped) {
 			t.Errorf("the plan has the problems %q", problems)
 		}
-		p.refused(p.command("apply v1.37.1"), phases.CodePreflight, dropped)
+		p.refused(p.command("apply v1.37.1"), faults.CodePreflight, dropped)
 		p.edit(serverFile, ","+dropped+"/workloads=true", "")
 		p.run("apply v1.37.1")
 	})
@@ -128,16 +128,16 @@ func TestDroppedRuntimeConfig(t *testing.T) {
 func TestRefusedVersions(t *testing.T) {
 	onKubeadm130(t, func(t *testing.T, p *oldPlane) {
 		for _, version := range []string{"v1.29.4", "v1.32.3", "v1.37.1", "v1.99.0"} {
-			p.refused(p.command("apply "+version), phases.CodePreflight, "hactl upgrade apply v1.31.4")
+			p.refused(p.command("apply "+version), faults.CodePreflight, "hactl upgrade apply v1.31.4")
 		}
-		p.refused(p.command("apply 1.31.x"), phases.CodeUsage, "1.31.x")
-		p.refused(p.command("apply v1.31.4 --emulate"), phases.CodeUsage, "cannot emulate")
+		p.refused(p.command("apply 1.31.x"), faults.CodeUsage, "1.31.x")
+		p.refused(p.command("apply v1.31.4 --emulate"), faults.CodeUsage, "cannot emulate")
 		p.members.Join("cp-2", "https://10.0.0.12:2380")
-		p.refused(p.command("apply v1.31.4"), phases.CodePreflight, "too far apart", "on cp-1: hactl upgrade etcd")
+		p.refused(p.command("apply v1.31.4"), faults.CodePreflight, "too far apart", "on cp-1: hactl upgrade etcd")
 		p.pinEtcd("3.6.5-0")
-		p.refused(p.command("upgrade node"), phases.CodePreflight, "need 3.5.32 first")
+		p.refused(p.command("upgrade node"), faults.CodePreflight, "need 3.5.32 first")
 		p.editConfigMap("kubeadm-config", "ClusterConfiguration", "3.6.5-0", "3.7.0-0")
-		p.refused(func() error { return p.diff(DiffInput{Drop: true}) }, phases.CodePreflight, "one minor version at a time")
+		p.refused(func() error { return p.diff(DiffInput{Drop: true}) }, faults.CodePreflight, "one minor version at a time")
 	})
 }
 
@@ -173,7 +173,7 @@ func TestEtcdTakesTwoSteps(t *testing.T) {
 		}
 		p.differences()
 		other(etcd.MemberHealth{Version: "3.5.32", Alarms: []string{"NOSPACE"}})
-		p.refused(p.command("upgrade etcd"), phases.CodePreflight, "cp-2 is not a healthy")
+		p.refused(p.command("upgrade etcd"), faults.CodePreflight, "cp-2 is not a healthy")
 		other(etcd.MemberHealth{Version: "3.5.32"})
 		p.run("upgrade node")
 		p.runs("3.5.37-0", "v1.12.1")
@@ -211,7 +211,7 @@ func TestEmulation(t *testing.T) {
 				p.wants(flagsFile, "containerd.sock")
 			}
 			for _, command := range []string{fetchKubelet, "upgrade etcd", "apply v1.35.4"} {
-				p.refused(p.command(command), phases.CodePreflight, "hactl upgrade finish")
+				p.refused(p.command(command), faults.CodePreflight, "hactl upgrade finish")
 			}
 			if r := p.run(p.plan("v1.37.1").Steps[0].Command); len(r.Kept) > 0 {
 				t.Error(p.text(r))
@@ -241,13 +241,13 @@ func TestNewKubelet(t *testing.T) {
 		p.differences()
 		p.File(flagsFile, flags, 0o600) // as on a node that missed that upgrade
 		p.Gone("/mirror/dl.k8s.io/release/v1.35.4/bin/linux/" + runtime.GOARCH + "/kubelet.sha256")
-		p.refused(p.command(fetchKubelet), phases.CodePreflight, "KubeletDownload")
+		p.refused(p.command(fetchKubelet), faults.CodePreflight, "KubeletDownload")
 
 		p.installKubelet("v1.35.4")
 		p.File("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--pod-infra-container-image=pause\n", 0o644)
 		p.File("/sys/fs/cgroup/memory/memory.limit_in_bytes", "", 0o644)
 		for _, command := range []string{"upgrade node", "upgrade node --kubelet --drain"} {
-			p.refused(p.command(command), phases.CodePreflight, "--pod-infra-container-image", "cgroup v1")
+			p.refused(p.command(command), faults.CodePreflight, "--pod-infra-container-image", "cgroup v1")
 		}
 		p.Gone("/etc/default/kubelet")
 		p.editConfigMap("kubelet-config", "kubelet", "kind:", "failCgroupV1: false\nkind:")

@@ -3,14 +3,15 @@ package upgrade
 import (
 	"context"
 
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/etcdstep"
+	"github.com/hactl/hactl/internal/etcd/etcdupgrade"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // command is a subcommand of hactl upgrade that changes a node.
 type command struct {
 	name   string
-	phases []phases.Phase[Upgrading]
+	phases []workflow.Phase[Upgrading]
 	// build makes the data of the phases. The journal is loaded.
 	build func(*session, context.Context, UpgradeInput) (*Upgrading, error)
 	// begins says that it changes the version of the cluster, which only a control plane can.
@@ -27,7 +28,7 @@ func (in *UpgradeInput) command() command {
 	case in.Finish:
 		return command{"hactl upgrade finish", UpgradeApplyPhases(), (*session).finishTasks, true}
 	case in.EtcdStep:
-		return command{etcdstep.Command, UpgradeNodePhases(), (*session).etcdTasks, false}
+		return command{etcdupgrade.Command, UpgradeNodePhases(), (*session).etcdTasks, false}
 	case in.Version != "":
 		return applyCommand()
 	}
@@ -46,7 +47,7 @@ func (x *session) applyTasks(ctx context.Context, in UpgradeInput) (*Upgrading, 
 	if err := refuseBeyondEmulation(&c.Cluster); err != nil {
 		return nil, err
 	}
-	var checks []phases.Check
+	var checks []faults.Check
 	if x.rises(ctx, &c.Cluster) {
 		checks = append(checks, x.etcdSpreadCheck(&c.Cluster))
 	}
@@ -67,7 +68,7 @@ func (x *session) finishTasks(ctx context.Context, in UpgradeInput) (*Upgrading,
 		return nil, err
 	}
 	if c.Cluster.Emulated() == "" {
-		return nil, phases.CodeUsage.Fault("the cluster does not emulate an earlier version, so there is nothing to finish", nil)
+		return nil, faults.CodeUsage.Fault("the cluster does not emulate an earlier version, so there is nothing to finish", nil)
 	}
 	x.endEmulation(&c.Cluster)
 	s, err := x.risingTasks(ctx, c, in)

@@ -9,17 +9,18 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
 // fetchCluster reads the configuration that all nodes share.
-func fetchCluster(ctx context.Context, m *app.Machine, api kube.API, limit time.Duration, notify func(phases.Event)) (*config.Cluster, error) {
-	reading := phases.Reporting(ctx, "connect", notify, m.Now)
+func fetchCluster(ctx context.Context, m *app.Machine, api kube.API, limit time.Duration, notify func(workflow.Event)) (*config.Cluster, error) {
+	reading := workflow.Reporting(ctx, "connect", notify, m.Now)
 	cluster, warnings, err := publish.FetchJoin(reading, api, limit)
 	if err == nil {
 		err = publish.FetchOwn(reading, api, limit, cluster)
@@ -123,5 +124,5 @@ func refuseVersion(from, to string) error {
 	default:
 		fixes = append(fixes, "use a hactl that was made for that version: hactl version")
 	}
-	return phases.CodePreflight.Fault(err.Error(), nil, fixes...)
+	return faults.CodePreflight.Fault(err.Error(), nil, fixes...)
 }

@@ -9,16 +9,17 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/drift"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/controlplane/drift"
 	"github.com/hactl/hactl/phases/upgrade"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -43,7 +44,7 @@ func (in *DiffInput) selected(name string) bool {
 // Diff compares this node and the objects of its cluster with what the recorded
 // configuration makes. Title gets the title of a run that changes something, notify its
 // events and all warnings.
-func Diff(ctx context.Context, a *app.App, in DiffInput, title func(string), notify func(phases.Event)) (*DiffResult, error) {
+func Diff(ctx context.Context, a *app.App, in DiffInput, title func(string), notify func(workflow.Event)) (*DiffResult, error) {
 	out := output{title, notify}
 	if in.Adopt || in.Drop {
 		change := adoptChanges
@@ -90,7 +91,7 @@ func compare(ctx context.Context, a *app.App, kubeconfig string, with target, ou
 	for _, p := range driftPhases() {
 		p.Phases = nodeDNSFirst(p.Phases)
 		files, objects := len(m.Files.Changes()), len(m.Objects.Changes())
-		err := phases.Run(ctx, []phases.Phase[configuring]{p}, s, phases.Options{Now: m.Now})
+		err := workflow.Run(ctx, []workflow.Phase[configuring]{p}, s, workflow.Options{Now: m.Now})
 		if ctx.Err() != nil {
 			return nil, cmp.Or(err, context.Cause(ctx))
 		}
@@ -106,8 +107,8 @@ func compare(ctx context.Context, a *app.App, kubeconfig string, with target, ou
 
 // nodeDNSFirst lets the DNS pods of the nodes be compared with CoreDNS's Deployment as it is, before its phase
 // takes an edit back. A copy of that edit is no manual change, and would stop following if it were adopted.
-func nodeDNSFirst(list []phases.Phase[configuring]) []phases.Phase[configuring] {
-	i := slices.IndexFunc(list, func(p phases.Phase[configuring]) bool { return p.Name == failover.DNSPhase })
+func nodeDNSFirst(list []workflow.Phase[configuring]) []workflow.Phase[configuring] {
+	i := slices.IndexFunc(list, func(p workflow.Phase[configuring]) bool { return p.Name == failover.DNSPhase })
 	if i < 0 {
 		return list
 	}
@@ -142,7 +143,7 @@ func (x *session) record(ctx context.Context, names []string, items []drift.Item
 		return err
 	}
 	t := &drift.Adoption{Host: x.app.Host, API: x.m.API, Limit: apiLimit(), Journal: x.m.Record, Names: names, Items: items}
-	return phases.Run(ctx, []phases.Phase[drift.Adoption]{drift.RecordPhase()}, t, phases.Options{Notify: x.notify, Now: x.m.Now})
+	return workflow.Run(ctx, []workflow.Phase[drift.Adoption]{drift.RecordPhase()}, t, workflow.Options{Notify: x.notify, Now: x.m.Now})
 }
 
 // dropChanges makes the selected files and objects as the configuration says.
@@ -169,13 +170,13 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, out output) erro
 	pods := upgrade.PodsPhase().Name
 	for _, it := range found.Differences {
 		if !in.selected(it.Name) && it.Phase != pods && slices.Contains(only, it.Phase) {
-			return phases.CodeUsage.Fault(it.Name+" would be taken back, too", nil, "name it as well, or adopt it first: hactl diff --adopt '"+it.Name+"'")
+			return faults.CodeUsage.Fault(it.Name+" would be taken back, too", nil, "name it as well, or adopt it first: hactl diff --adopt '"+it.Name+"'")
 		}
 	}
 	if slices.Contains(only, pods) { // before anything adopted is forgotten
 		s, err := x.dropTasks(ctx, in, target{withoutAdopted: in.All})
 		if err == nil {
-			err = x.run(ctx, inConfig(phases.Lift(upgrade.GuardPhase(), podsTask)), s)
+			err = x.run(ctx, inConfig(workflow.Lift(upgrade.GuardPhase(), podsTask)), s)
 		}
 		if err != nil {
 			return err
@@ -219,18 +220,18 @@ type DiffResult struct {
 	Node        string       `json:"node"`
 	Differences []drift.Item `json:"differences"`
 	// Problems are what could not be compared.
-	Problems []phases.Finding `json:"problems,omitempty"`
+	Problems []faults.Finding `json:"problems,omitempty"`
 
 	failed []string // the phases that have those problems
 }
 
 func (r *DiffResult) addProblem(err error) {
 	x := app.Explain(err)
-	r.Problems = append(r.Problems, phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix})
+	r.Problems = append(r.Problems, faults.Finding{What: x.What, Why: x.Why, Fix: x.Fix})
 }
 
 // Code is 1 if something differs.
-func (r *DiffResult) Code() phases.Code {
+func (r *DiffResult) Code() faults.Code {
 	return app.FailedUnless(len(r.Differences)+len(r.Problems) == 0)
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/controlplane/failover"
 )
 
 func TestACopyOfAnEditOfCoreDNSIsNoManualChange(t *testing.T) {

@@ -19,9 +19,9 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // byHand are changes of a cluster, by the name of what they change.
@@ -88,7 +88,7 @@ func TestDiff(t *testing.T) {
 		a := &app.App{Ports: b.With(b.Ports())}
 		names := func(in DiffInput) []string {
 			t.Helper()
-			r, err := Diff(context.WithoutCancel(t.Context()), a, in, func(string) {}, func(phases.Event) {})
+			r, err := Diff(context.WithoutCancel(t.Context()), a, in, func(string) {}, func(workflow.Event) {})
 			if err != nil {
 				t.Fatal(app.Explain(err))
 			}

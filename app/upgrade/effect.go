@@ -6,17 +6,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 	"github.com/hactl/hactl/templates/patch"
 )
 
 // effectCheck is the preflight check SettingsInEffect. It refuses a change that Apply would report
 // although nothing would run with it.
-func (x *session) effectCheck(s *common, change *reconfiguration) phases.Check {
-	return phases.Check{Name: "SettingsInEffect", Run: func(ctx context.Context) error {
+func (x *session) effectCheck(s *common, change *reconfiguration) faults.Check {
+	return faults.Check{Name: "SettingsInEffect", Run: func(ctx context.Context) error {
 		if change.from == change.to {
 			return nil
 		}
@@ -37,7 +37,7 @@ func (s *common) foreignSettings(change *reconfiguration) error {
 			addon = addons.CoreDNS
 		}
 		if reason := s.foreign[addon]; reason != "" {
-			return phases.CodePreflight.Fault(c.Setting+" would have no effect",
+			return faults.CodePreflight.Fault(c.Setting+" would have no effect",
 				errors.New("hactl leaves "+addon+" alone: "+reason), "take the setting out of the file")
 		}
 	}
@@ -65,7 +65,7 @@ func (x *session) overriddenSettings(ctx context.Context, s *common, change *rec
 		}
 		for _, e := range overridden {
 			if slices.ContainsFunc(changed, func(c patch.Edit) bool { return c.Field == e.Field }) {
-				return phases.CodePreflight.Fault("the new value of "+e.Field+" would have no effect in "+file,
+				return faults.CodePreflight.Fault("the new value of "+e.Field+" would have no effect in "+file,
 					errors.New("a patch or an adopted change of this node overrides it"),
 					"to drop an adopted change: hactl diff --drop --all "+file,
 					"to replace the patches: hactl upgrade node --patches DIR")

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
 	"github.com/hactl/hactl/templates/patch"
 )
 
@@ -22,7 +22,7 @@ func (s *common) overriddenInKubelet(ctx context.Context, next []byte) ([]error,
 	_, changes, err := patch.Merge([][]byte{live[kubeletFile]}, next, live[kubeletFile])
 	settings := kubeletconf.Read(ctx, files)
 	if len(changes) > 0 && !settings.Reads(ctx, files, kubeletFile) {
-		return []error{phases.CodePreflight.Fault("the kubelet's new settings have no effect on this node",
+		return []error{faults.CodePreflight.Fault("the kubelet's new settings have no effect on this node",
 			errors.New("it does not read "+kubeletFile), "correct its flag --config: systemctl cat kubelet")}, nil
 	}
 	var problems []error
@@ -31,7 +31,7 @@ func (s *common) overriddenInKubelet(ctx context.Context, next []byte) ([]error,
 		if !found || o.Is(c.Live) || c.Live == "" && (o.Is("0") || o.Is("false")) { // zero values are not written
 			continue
 		}
-		problems = append(problems, phases.CodePreflight.Fault(
+		problems = append(problems, faults.CodePreflight.Fault(
 			"the kubelet's new "+textfile.Foreign(c.Field)+" has no effect on this node",
 			fmt.Errorf("%s overrides it", textfile.Foreign(o.Source)),
 			"remove it there, and restart the kubelet; to see where flags come from: systemctl cat kubelet"))

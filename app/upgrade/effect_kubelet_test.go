@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestKubeletOverrides(t *testing.T) {
@@ -18,7 +18,7 @@ func TestKubeletOverrides(t *testing.T) {
 		flags := func(text string) { p.File("/etc/default/kubelet", "KUBELET_EXTRA_ARGS="+text+"\n", 0o600) }
 		refused := func(setting, source string) {
 			t.Helper()
-			p.refused(func() error { return p.apply(doc + setting) }, phases.CodePreflight, "no effect", source)
+			p.refused(func() error { return p.apply(doc + setting) }, faults.CodePreflight, "no effect", source)
 		}
 		flags("--config=/etc/other.yaml")
 		refused("maxPods: 99", "does not read")

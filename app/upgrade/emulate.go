@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -21,10 +21,10 @@ func (x *session) emulate(in UpgradeInput, from string, c *config.Cluster) error
 		x.endEmulation(c)
 	case !in.Emulate || emulated != "":
 	case now == to:
-		return phases.CodeUsage.Fault(in.Version+" is of the minor version that the cluster has, so there is nothing to emulate", nil,
+		return faults.CodeUsage.Fault(in.Version+" is of the minor version that the cluster has, so there is nothing to emulate", nil,
 			"upgrade without --emulate")
 	case release.Nearest(to).Emulation == release.NoEmulation:
-		return phases.CodeUsage.Fault("Kubernetes v"+to+" cannot emulate v"+now, nil,
+		return faults.CodeUsage.Fault("Kubernetes v"+to+" cannot emulate v"+now, nil,
 			"upgrade without --emulate, after saving a snapshot: hactl etcd snapshot save")
 	default:
 		c.Emulate(now)
@@ -52,7 +52,7 @@ func clearEtcdTag(c *config.Cluster) {
 // refuseWhileEmulating refuses a new kubelet, which would close the way back.
 func refuseWhileEmulating(in UpgradeInput, c *config.Cluster) error {
 	if emulated := c.Emulated(); emulated != "" && (in.Kubelet || in.ReplaceKubelet) {
-		return phases.CodePreflight.Fault("a kubelet must not be newer than v"+emulated+", which the cluster emulates", nil,
+		return faults.CodePreflight.Fault("a kubelet must not be newer than v"+emulated+", which the cluster emulates", nil,
 			"upgrade the kubelets after: hactl upgrade finish")
 	}
 	return nil
@@ -62,7 +62,7 @@ func refuseWhileEmulating(in UpgradeInput, c *config.Cluster) error {
 func refuseBeyondEmulation(c *config.Cluster) error {
 	emulated := c.Emulated()
 	if next, ok := release.Nearest(emulated).Next(); ok && emulated != "" && release.Older(next.Minor(), config.Minor(c.Version)) {
-		return phases.CodePreflight.Fault(c.Version+" is more than one minor version after v"+emulated+", which it would emulate", nil,
+		return faults.CodePreflight.Fault(c.Version+" is more than one minor version after v"+emulated+", which it would emulate", nil,
 			"complete the upgrade to v"+next.Minor()+" first, with hactl upgrade apply and hactl upgrade finish")
 	}
 	return nil

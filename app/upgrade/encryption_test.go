@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/rotation"
+	"github.com/hactl/hactl/internal/certs/rotation"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 )
 
 // Encryption is enabled after the node has recorded a configuration without it.
@@ -44,7 +44,7 @@ func TestRefusedDuringRotation(t *testing.T) {
 			func() error { return p.diff(DiffInput{Drop: true}) },
 			func() error { return p.diff(DiffInput{Adopt: true}) },
 		} {
-			p.refused(command, phases.CodeUnsafe, "CA rotation", "trust")
+			p.refused(command, faults.CodeUnsafe, "CA rotation", "trust")
 		}
 	})
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/lb"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/vrrp"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/endpoint"
-	"github.com/hactl/hactl/phases/external"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/contact"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/lb/vrrp"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/external"
+	"github.com/hactl/hactl/phases/lb/lbcheck"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // EndpointInput is what SetEndpoint needs from its caller.
@@ -39,7 +39,7 @@ type EndpointInput struct {
 // all times: first, the certificates of all control planes get the new name, and their load
 // balancers the new port, which takes a Refresh on each; then the same call makes clients use it.
 // Title gets the title of a run, notify its events.
-func SetEndpoint(ctx context.Context, a *app.App, in EndpointInput, title func(string), notify func(phases.Event)) (*ReconfigureResult, error) {
+func SetEndpoint(ctx context.Context, a *app.App, in EndpointInput, title func(string), notify func(workflow.Event)) (*ReconfigureResult, error) {
 	x, err := begin(ctx, a, "hactl endpoint set", in.ReconfigureInput, output{title, notify})
 	if err != nil {
 		return nil, err
@@ -153,11 +153,11 @@ func serversWithout(ctx context.Context, m *app.Machine, name string) ([]string,
 	}
 	var list []string
 	for _, s := range servers {
-		c, err := contact.Reach(ctx, m.DialTCP, s.Address.String(), s.Address.Addr().String())
+		c, err := apiprobe.Reach(ctx, m.DialTCP, s.Address.String(), s.Address.Addr().String())
 		if c == nil {
-			return nil, phases.CodePreflight.Fault("the API server of "+s.Name+" does not answer at "+s.Address.String(), err).With(
-				nodeinfo.RunOn(s.Name, "see what is wrong there", "hactl status"),
-				nodeinfo.RemoveLost("if that node is gone for good", s.Name))
+			return nil, faults.CodePreflight.Fault("the API server of "+s.Name+" does not answer at "+s.Address.String(), err).With(
+				faults.RunOn(s.Name, "see what is wrong there", "hactl status"),
+				faults.RemoveLost("if that node is gone for good", s.Name))
 		}
 		if c.Leaf.VerifyHostname(name) != nil {
 			list = append(list, s.Name)
@@ -181,10 +181,10 @@ func (x *session) forgetEndpoint(ctx context.Context, in EndpointInput, from *co
 	case err != nil:
 		return nil, err
 	case len(old) == 0 && from.PreviousPorts == "" || from.ControlPlaneEndpoint != in.Endpoint:
-		return nil, phases.CodeUsage.Fault("no earlier endpoint than "+in.Endpoint.String()+" is recorded", nil,
+		return nil, faults.CodeUsage.Fault("no earlier endpoint than "+in.Endpoint.String()+" is recorded", nil,
 			"set the endpoint first: hactl endpoint set HOST:PORT")
 	case len(remaining) > 0:
-		return nil, phases.CodeUnsafe.Fault("these nodes may still use "+strings.Join(latest.Servers(), " or ")+": "+strings.Join(remaining, ", "), nil,
+		return nil, faults.CodeUnsafe.Fault("these nodes may still use "+strings.Join(latest.Servers(), " or ")+": "+strings.Join(remaining, ", "), nil,
 			"run on each of them: hactl node refresh")
 	}
 	to := *from
@@ -194,8 +194,8 @@ func (x *session) forgetEndpoint(ctx context.Context, in EndpointInput, from *co
 }
 
 // changeChecks are the preflight checks of a change of the configuration.
-func changeChecks(m *app.Machine, c *config.Init, change *reconfiguration) []phases.Check {
-	var list []phases.Check
+func changeChecks(m *app.Machine, c *config.Init, change *reconfiguration) []faults.Check {
+	var list []faults.Check
 	if c.Cluster.LoadBalancer == nil && change.from.ControlPlaneEndpoint != c.Cluster.ControlPlaneEndpoint {
 		list = append(list, newEndpointCheck(m, c))
 	}
@@ -210,20 +210,20 @@ func changeChecks(m *app.Machine, c *config.Init, change *reconfiguration) []pha
 }
 
 // newEndpointCheck is the preflight check of an endpoint that clients are about to use.
-func newEndpointCheck(m *app.Machine, c *config.Init) phases.Check {
-	return phases.Check{Name: "ControlPlaneEndpoint", Run: func(ctx context.Context) error {
-		i, err := lb.Inspection(ctx, m, lb.CheckInput{Address: c.Endpoint().String()}, func(phases.Kind, string) {})
+func newEndpointCheck(m *app.Machine, c *config.Init) faults.Check {
+	return faults.Check{Name: "ControlPlaneEndpoint", Run: func(ctx context.Context) error {
+		i, err := lb.Inspection(ctx, m, lb.CheckInput{Address: c.Endpoint().String()}, func(workflow.Kind, string) {})
 		if err != nil {
 			return err
 		}
 		i.Servers = nil // whether it reaches all of them is for lb check
-		r, err := endpoint.Inspect(ctx, *i)
+		r, err := lbcheck.Inspect(ctx, *i)
 		if err != nil {
 			return err
 		}
 		var errs []error
 		for _, f := range r.Problems {
-			errs = append(errs, phases.CodePreflight.Fault(f.What, errors.New(f.Why), f.Fix.Texts()...))
+			errs = append(errs, faults.CodePreflight.Fault(f.What, errors.New(f.Why), f.Fix.Texts()...))
 		}
 		return errors.Join(errs...)
 	}}

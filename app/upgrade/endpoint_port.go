@@ -10,12 +10,12 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/contact"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
 )
 
 // apiPort returns the port of this node's API server.
@@ -50,16 +50,16 @@ func planesBehind(ctx context.Context, m *app.Machine) (names []string, _ error)
 
 // newPortCheck is the preflight check of a port that clients are about to use on the control planes. It tries
 // each of them, because any can get the virtual address.
-func newPortCheck(m *app.Machine, endpoint config.HostPort) phases.Check {
-	return phases.Check{Name: "ControlPlaneEndpoint", Run: func(ctx context.Context) error {
+func newPortCheck(m *app.Machine, endpoint config.HostPort) faults.Check {
+	return faults.Check{Name: "ControlPlaneEndpoint", Run: func(ctx context.Context) error {
 		servers, err := apiServers(ctx, m)
 		errs := []error{err}
 		for _, s := range servers {
 			address := netip.AddrPortFrom(s.Address.Addr(), endpoint.Port)
 			if err := servesEndpoint(ctx, m, address, endpoint.Host); err != nil {
-				errs = append(errs, phases.CodePreflight.Fault(fmt.Sprintf("%s does not serve the API at port %d", s.Name, endpoint.Port), err).With(
-					nodeinfo.Say(fmt.Sprintf("open %d/tcp in its firewall, or choose a port that no pod or Service uses", endpoint.Port)),
-					nodeinfo.RunOn(s.Name, "see what is wrong there", "hactl status")))
+				errs = append(errs, faults.CodePreflight.Fault(fmt.Sprintf("%s does not serve the API at port %d", s.Name, endpoint.Port), err).With(
+					faults.Say(fmt.Sprintf("open %d/tcp in its firewall, or choose a port that no pod or Service uses", endpoint.Port)),
+					faults.RunOn(s.Name, "see what is wrong there", "hactl status")))
 			}
 		}
 		return errors.Join(errs...)
@@ -69,7 +69,7 @@ func newPortCheck(m *app.Machine, endpoint config.HostPort) phases.Check {
 // servesEndpoint returns an error unless a server with a certificate for the name answers at the address.
 func servesEndpoint(ctx context.Context, m *app.Machine, address netip.AddrPort, name string) error {
 	check := func(ctx context.Context) (bool, string, error) {
-		c, err := contact.Reach(ctx, m.DialTCP, address.String(), name)
+		c, err := apiprobe.Reach(ctx, m.DialTCP, address.String(), name)
 		if c != nil {
 			err = c.Leaf.VerifyHostname(name)
 		}
@@ -83,7 +83,7 @@ func servesEndpoint(ctx context.Context, m *app.Machine, address netip.AddrPort,
 
 // recordPortFirst makes a move of the endpoint store the previous port before the new endpoint. They are in two
 // ConfigMaps, and after an interruption between those, nothing else would show that clients still use the port.
-func recordPortFirst(list []phases.Phase[configuring], change *reconfiguration) {
+func recordPortFirst(list []workflow.Phase[configuring], change *reconfiguration) {
 	if change.server == "" || change.from.PreviousPorts == change.to.PreviousPorts {
 		return
 	}

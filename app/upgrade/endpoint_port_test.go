@@ -19,10 +19,10 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/snapshot"
-	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // balancedPlane is a control plane with the endpoint 10.0.0.100:8443, whose HAProxy serves the ports of its file.
@@ -87,10 +87,10 @@ func (p *balancedPlane) set(in EndpointInput) error {
 
 func TestControlPlaneServesBothPortsUntilOneIsForgotten(t *testing.T) {
 	onBalancedPlane(t, func(p *balancedPlane) {
-		p.refused(func() error { return p.set(withPort(config.DefaultBindPort)) }, phases.CodeUsage, "port of the API server")
+		p.refused(func() error { return p.set(withPort(config.DefaultBindPort)) }, faults.CodeUsage, "port of the API server")
 
 		p.closed = 17443
-		if err := p.set(withPort(17443)); err == nil || app.Explain(err).Code != phases.CodePreflight {
+		if err := p.set(withPort(17443)); err == nil || app.Explain(err).Code != faults.CodePreflight {
 			t.Errorf("the endpoint moves to a closed port: %v", err)
 		}
 		p.serves(8443, 17443)

@@ -17,10 +17,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // TestEarlierServer: after a change that was interrupted once the cluster had it, other nodes can use
@@ -115,10 +115,10 @@ func TestLeadsToCluster(t *testing.T) {
 				m := app.NewMachine(p, false)
 				defer m.Close()
 				err := leadsToCluster(t.Context(), m, "https://lb2.example.com:6443")
-				var fault interface{ Code() phases.Code }
+				var fault interface{ Code() faults.Code }
 				switch {
 				case c.says == "" && err == nil:
-				case c.says == "" || !errors.As(err, &fault) || fault.Code() != phases.CodePreflight || !strings.Contains(err.Error(), c.says):
+				case c.says == "" || !errors.As(err, &fault) || fault.Code() != faults.CodePreflight || !strings.Contains(err.Error(), c.says):
 					t.Errorf("want %q, got %v", c.says, err)
 				}
 			})

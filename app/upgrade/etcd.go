@@ -8,14 +8,14 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/etcdservice"
-	"github.com/hactl/hactl/phases/shared/etcdstep"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdservice"
+	"github.com/hactl/hactl/internal/etcd/etcdupgrade"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -39,7 +39,7 @@ func (x *session) etcdHealth(ctx context.Context, c *config.Cluster) (r etcd.Rep
 		return err
 	})
 	if err != nil {
-		err = phases.CodePreflight.Fault("the versions of etcd's members are not known", err,
+		err = faults.CodePreflight.Fault("the versions of etcd's members are not known", err,
 			"see what is wrong: hactl status", "or leave etcd for later: --etcd-upgrade=false")
 	}
 	return r, err
@@ -48,7 +48,7 @@ func (x *session) etcdHealth(ctx context.Context, c *config.Cluster) (r etcd.Rep
 // stepEtcd takes this node's member one step towards the etcd of the cluster's release. Only a
 // minor upgrade and "upgrade etcd" do that.
 func (x *session) stepEtcd(ctx context.Context, c *config.Cluster, in UpgradeInput) error {
-	own, goal := c.Running.Etcd, etcdstep.Goal(release.Nearest(c.Version))
+	own, goal := c.Running.Etcd, etcdupgrade.Goal(release.Nearest(c.Version))
 	if own == "" || !in.Config.Etcd {
 		return nil
 	}
@@ -58,11 +58,11 @@ func (x *session) stepEtcd(ctx context.Context, c *config.Cluster, in UpgradeInp
 		}
 		return nil
 	}
-	if c.Running.Etcd = etcdstep.Next(own, goal, nil); etcdstep.Minors(own, c.Running.Etcd) == 0 {
+	if c.Running.Etcd = etcdupgrade.Next(own, goal, nil); etcdupgrade.Minors(own, c.Running.Etcd) == 0 {
 		return nil
 	}
 	health, err := x.etcdHealth(ctx, c)
-	c.Running.Etcd = etcdstep.Next(own, goal, etcdstep.Versions(health))
+	c.Running.Etcd = etcdupgrade.Next(own, goal, etcdupgrade.Versions(health))
 	if err == nil && c.Running.Etcd == own {
 		x.notify(x.m.Warning("etcd stays at " + own + " on this node until the other members have caught up"))
 	}
@@ -71,8 +71,8 @@ func (x *session) stepEtcd(ctx context.Context, c *config.Cluster, in UpgradeInp
 
 // pinnedEtcd warns of a configuration that keeps etcd from following a version of Kubernetes.
 func pinnedEtcd(c *config.Cluster, version string) error {
-	if l := c.Etcd.Local; l != nil && etcdstep.Minors(l.ImageTag, release.Nearest(version).Etcd) > 0 {
-		return phases.Warningf("etcd.local.imageTag keeps etcd at %s; to follow Kubernetes, remove it and run: %s", l.ImageTag, etcdstep.Command)
+	if l := c.Etcd.Local; l != nil && etcdupgrade.Minors(l.ImageTag, release.Nearest(version).Etcd) > 0 {
+		return faults.Warningf("etcd.local.imageTag keeps etcd at %s; to follow Kubernetes, remove it and run: %s", l.ImageTag, etcdupgrade.Command)
 	}
 	return nil
 }
@@ -80,14 +80,14 @@ func pinnedEtcd(c *config.Cluster, version string) error {
 func (x *session) refuseEtcdStep(ctx context.Context, c *config.Cluster) error {
 	switch {
 	case x.own == "" || c.Etcd.Local == nil:
-		return phases.CodeUsage.Fault("this node runs no member of a stacked etcd", nil, "run it on a control plane that does")
+		return faults.CodeUsage.Fault("this node runs no member of a stacked etcd", nil, "run it on a control plane that does")
 	case c.Etcd.Local.ImageTag != "":
-		return phases.CodePreflight.Fault("the configuration sets etcd's version", nil,
+		return faults.CodePreflight.Fault("the configuration sets etcd's version", nil,
 			"change or remove etcd.local.imageTag with: hactl apply")
 	case c.Emulated() != "":
-		return phases.CodePreflight.Fault("etcd stays while the cluster can go back to v"+c.Emulated(), nil, "first run: hactl upgrade finish")
+		return faults.CodePreflight.Fault("etcd stays while the cluster can go back to v"+c.Emulated(), nil, "first run: hactl upgrade finish")
 	case ownVersion(ctx, x.m) != c.Version:
-		return phases.CodePreflight.Fault("this node does not have "+c.Version+" yet", nil, "first run: hactl upgrade node")
+		return faults.CodePreflight.Fault("this node does not have "+c.Version+" yet", nil, "first run: hactl upgrade node")
 	}
 	return nil
 }
@@ -127,41 +127,41 @@ func (x *session) etcdChange(ctx context.Context, s *common) (from, to string, e
 // judgeEtcd refuses a new version that breaks etcd's rules, wherever it comes from.
 func (x *session) judgeEtcd(ctx context.Context, s *common) error {
 	from, to, err := x.etcdChange(ctx, s)
-	if err != nil || etcdstep.Minors(from, to) == 0 {
+	if err != nil || etcdupgrade.Minors(from, to) == 0 {
 		return err
 	}
 	health, err := x.etcdHealth(ctx, &s.config.Cluster)
 	if err != nil {
 		return err
 	}
-	return etcdstep.Judge(from, to, health)
+	return etcdupgrade.Judge(from, to, health)
 }
 
 // etcdSpreadCheck is the preflight check EtcdVersions.
-func (x *session) etcdSpreadCheck(c *config.Cluster) phases.Check {
-	return phases.Check{Name: "EtcdVersions", Run: func(ctx context.Context) error {
+func (x *session) etcdSpreadCheck(c *config.Cluster) faults.Check {
+	return faults.Check{Name: "EtcdVersions", Run: func(ctx context.Context) error {
 		health, _ := x.etcdHealth(ctx, c) // other checks report members that do not answer
-		return etcdstep.JudgeSpread(health)
+		return etcdupgrade.JudgeSpread(health)
 	}}
 }
 
 // prepareEtcd gives this node's member the raft snapshot that its new version may need.
 func (x *session) prepareEtcd(ctx context.Context, s *common) error {
 	from, to, err := x.etcdChange(ctx, s)
-	if err != nil || etcdstep.Minors(from, to) <= 0 {
+	if err != nil || etcdupgrade.Minors(from, to) <= 0 {
 		return err
 	}
 	minor, _ := release.Etcd(to).Record()
-	force := etcdstep.ForceSnapshot
+	force := etcdupgrade.ForceSnapshot
 	switch {
 	case minor.RaftSnapshot:
 	case nodefiles.Any(ctx, x.m.Host, etcdservice.RetiredUnit): // kubespray has turned the v2 API on
-		force = etcdstep.ForceNewSnapshot
+		force = etcdupgrade.ForceNewSnapshot
 	default:
 		return nil
 	}
 	return x.withEtcd(ctx, &s.config.Cluster, func(cluster etcd.Cluster, flags membership.Flags) error {
-		log, ok := cluster.(etcdstep.Log)
+		log, ok := cluster.(etcdupgrade.Log)
 		if !ok {
 			return errors.New("this client of etcd cannot make it write a raft snapshot")
 		}
@@ -182,7 +182,7 @@ func (x *session) etcdRemaining(ctx context.Context, s *common) []string {
 	}
 	var names []string
 	for _, m := range health.Members {
-		if etcdstep.Minors(m.Version, release.Nearest(c.Version).Etcd) > 0 {
+		if etcdupgrade.Minors(m.Version, release.Nearest(c.Version).Etcd) > 0 {
 			names = append(names, m.Title())
 		}
 	}

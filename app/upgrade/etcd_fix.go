@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/controlplane/roster"
 	"github.com/hactl/hactl/internal/defaults"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/etcdstep"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/unasked"
+	"github.com/hactl/hactl/internal/defaults/unasked"
+	"github.com/hactl/hactl/internal/etcd/etcdupgrade"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/upgrade"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -33,7 +33,7 @@ func (x *session) mayFixEtcd(ctx context.Context, c config.Cluster, in UpgradeIn
 func (x *session) fixEtcd(ctx context.Context, c *config.Init, own string, in UpgradeInput) {
 	before, fixed := c.Cluster, c.Cluster
 	before.Running.Etcd = own
-	fixed.Running.Etcd = etcdstep.Fixed(own, c.Cluster.Running.Etcd)
+	fixed.Running.Etcd = etcdupgrade.Fixed(own, c.Cluster.Running.Etcd)
 	if fixed.Running == c.Cluster.Running {
 		return
 	}
@@ -44,7 +44,7 @@ func (x *session) fixEtcd(ctx context.Context, c *config.Init, own string, in Up
 	isExtraRestart := c.Cluster.Running.Etcd == own && !in.EtcdStep
 	if isExtraRestart {
 		if why := x.whyEtcdKeepsRunning(ctx, &before); why != "" {
-			x.notify(x.m.Warning("etcd stays at " + own + " on this node, because " + why + "; to take the fix later: " + etcdstep.Command))
+			x.notify(x.m.Warning("etcd stays at " + own + " on this node, because " + why + "; to take the fix later: " + etcdupgrade.Command))
 			return
 		}
 	}
@@ -61,7 +61,7 @@ func (x *session) takeOfferedEtcd(ctx context.Context, c *config.Init, own strin
 		return
 	}
 	x.m.OpenRuntime(c.Node.CRISocket)
-	quiet := func(phases.Event) {} // preflight reports an image that is missing
+	quiet := func(workflow.Event) {} // preflight reports an image that is missing
 	canGet := func(image string) bool { return x.m.ObtainImage(ctx, image, c.Node.PullPolicy, quiet) }
 	if usual := c.Cluster.EtcdImage(); !canGet(usual) && canGet(newest.Image) {
 		x.notify(x.m.Warning("this node takes " + newest.Image + ", because it cannot get " + usual))
@@ -76,7 +76,7 @@ func (x *session) whyEtcdKeepsRunning(ctx context.Context, c *config.Cluster) st
 	switch {
 	case err != nil, len(health.Members) == 0, slices.ContainsFunc(health.Members, isUnfit):
 		return "not all members are healthy"
-	case !etcdstep.RestartsFreely(len(health.Members)):
+	case !etcdupgrade.RestartsFreely(len(health.Members)):
 		return "the other member alone has no quorum"
 	}
 	for _, m := range health.Members {

@@ -8,9 +8,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/roster"
 )
 
 // withoutNewestEtcd is a registry that was filled from kubeadm's list.

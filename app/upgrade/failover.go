@@ -7,9 +7,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // holdFailover keeps the second step of a change of failover out of a configuration while Ready nodes lack the

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/drift"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/controlplane/drift"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // refuseByHand refuses to undo manual changes: whatever the run would rewrite, and no
@@ -32,7 +32,7 @@ func (x *session) refuseByHand(ctx context.Context, to target, latest *rollout.R
 	}
 	if len(lost) > 0 {
 		what := "this would undo what was changed by hand: " + strings.Join(names, ", ")
-		return nil, phases.CodeUnsafe.Fault(what, nil, settling(lost)...)
+		return nil, faults.CodeUnsafe.Fault(what, nil, settling(lost)...)
 	}
 	return kept, nil
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func (p *plane) upgradeWith(in UpgradeInput) (*UpgradeResult, error) {
@@ -32,9 +32,9 @@ func (p *plane) moveEtcd() {
 func TestEtcdStaysOnItsData(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		p.moveEtcd()
-		p.refused(func() error { return p.diff(DiffInput{Drop: true}) }, phases.CodeUnsafe, "/var/lib/restored")
+		p.refused(func() error { return p.diff(DiffInput{Drop: true}) }, faults.CodeUnsafe, "/var/lib/restored")
 		p.must(p.diff(DiffInput{Adopt: true}))
-		p.refused(func() error { return p.diff(DiffInput{Drop: true, All: true}) }, phases.CodeUnsafe, "/var/lib/restored")
+		p.refused(func() error { return p.diff(DiffInput{Drop: true, All: true}) }, faults.CodeUnsafe, "/var/lib/restored")
 		p.must(p.upgrade())
 		if !p.has(etcdFile, "/var/lib/restored") {
 			t.Error("etcd is back on its abandoned directory")
@@ -47,12 +47,12 @@ func TestManifestCopy(t *testing.T) {
 		p.File(config.ManifestsDir+"/.hidden", string(p.Read(serverFile)), 0o600)
 		p.File(config.ManifestsDir+"/notes.txt", "not a pod", 0o600)
 		p.File(serverFile+".bak", string(p.Read(serverFile)), 0o600)
-		p.refused(p.upgrade, phases.CodeUnsafe, "yaml.bak")
-		p.refused(func() error { return p.apply(verbosity("1")) }, phases.CodeUnsafe, "yaml.bak")
+		p.refused(p.upgrade, faults.CodeUnsafe, "yaml.bak")
+		p.refused(func() error { return p.apply(verbosity("1")) }, faults.CodeUnsafe, "yaml.bak")
 		p.Gone(serverFile + ".bak")
 		p.must(p.upgrade())
 		p.edit(config.KubeletDir+"/config.yaml", config.ManifestsDir, "/srv/pods")
-		p.refused(p.upgrade, phases.CodeUnsafe, "/srv/pods")
+		p.refused(p.upgrade, faults.CodeUnsafe, "/srv/pods")
 	})
 }
 
@@ -67,8 +67,8 @@ func TestEncryptionKeyStays(t *testing.T) {
 			p.File("/srv/enc/"+file, "resources: [{resources: [secrets], providers: ["+providers+"]}]", 0o600)
 		}
 		p.must(p.apply(with("on")))
-		p.refused(func() error { return p.apply(clusterDoc) }, phases.CodeUnsafe, "encrypted", `"one"`)
-		p.refused(func() error { return p.apply(with("off")) }, phases.CodeUnsafe, "encrypted")
+		p.refused(func() error { return p.apply(clusterDoc) }, faults.CodeUnsafe, "encrypted", `"one"`)
+		p.refused(func() error { return p.apply(with("off")) }, faults.CodeUnsafe, "encrypted")
 		p.must(p.apply(with("ending")))
 		p.must(p.apply(clusterDoc))
 	})
@@ -77,9 +77,9 @@ func TestEncryptionKeyStays(t *testing.T) {
 func TestFlagsThatLoseData(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		const prefix = clusterDoc + "apiServer: {extraArgs: [{name: etcd-prefix, value: /other}]}\n"
-		p.refused(func() error { return p.apply(prefix) }, phases.CodeUnsafe, "--etcd-prefix=/registry")
+		p.refused(func() error { return p.apply(prefix) }, faults.CodeUnsafe, "--etcd-prefix=/registry")
 		p.editConfigMap("kubeadm-config", "ClusterConfiguration", "    dataDir:", "    imageTag: 3.7.1-0\n    dataDir:")
 		p.edit(etcdFile, "    - etcd\n", "    - etcd\n    - --force-new-cluster\n")
-		p.refused(p.upgrade, phases.CodeUnsafe, "--force-new-cluster")
+		p.refused(p.upgrade, faults.CodeUnsafe, "--force-new-cluster")
 	})
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/upgrade/internal/obstacle"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/hardening"
-	"github.com/hactl/hactl/phases/shared/profile"
+	"github.com/hactl/hactl/internal/controlplane/profile"
+	"github.com/hactl/hactl/internal/upgrade/obstacle"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/controlplane/hardening"
 )
 
 func hardeningTask(s *common) *hardening.Task {
@@ -19,10 +19,10 @@ func hardeningTask(s *common) *hardening.Task {
 }
 
 func hardeningFilesPhase() phase {
-	return planeOnly(app.Hide(phases.Lift(hardening.FilesPhase(), hardeningTask)), podsTask)
+	return planeOnly(app.Hide(workflow.Lift(hardening.FilesPhase(), hardeningTask)), podsTask)
 }
 
-func hardenKubeletPhase() phase { return phases.Lift(hardening.KubeletPhase(), hardeningTask) }
+func hardenKubeletPhase() phase { return workflow.Lift(hardening.KubeletPhase(), hardeningTask) }
 
 // warnOfProfile names what does not work while only some nodes have a new profile.
 func (x *session) warnOfProfile(from, to *config.Cluster) {

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/profile"
+	"github.com/hactl/hactl/internal/controlplane/profile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/phases/node/identity"
 )
 
 const profileDoc = "apiVersion: hactl.io/v1alpha1\nkind: HighAvailability\nprofile: "
@@ -44,7 +44,7 @@ func TestApplyProfile(t *testing.T) {
 func TestProfileNeedsASigner(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		const file = clusterDoc + "controllerManager: {extraArgs: [{name: cluster-signing-cert-file, value: ''}]}\n---\n"
-		p.refused(func() error { return p.apply(file + profileDoc + "hardened") }, phases.CodePreflight, "kubelet-certificate-authority")
+		p.refused(func() error { return p.apply(file + profileDoc + "hardened") }, faults.CodePreflight, "kubelet-certificate-authority")
 	})
 }
 

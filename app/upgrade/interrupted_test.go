@@ -8,8 +8,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // TestInterruptedSwapIsNoManualChange: a manifest that a killed apply has written can be taken
@@ -25,7 +25,7 @@ func TestInterruptedSwapIsNoManualChange(t *testing.T) {
 			begun := published(t, w.Ports())
 			begun.Scheduler.ExtraArgs = append(begun.Scheduler.ExtraArgs, config.Arg{Name: "v", Value: "2"})
 			task := &rollout.Task{Files: w.Host, Config: begun}
-			if err := phases.Run(t.Context(), []phases.Phase[rollout.Task]{rollout.BeginPhase()}, task, phases.Options{}); err != nil {
+			if err := workflow.Run(t.Context(), []workflow.Phase[rollout.Task]{rollout.BeginPhase()}, task, workflow.Options{}); err != nil {
 				t.Fatal(err)
 			}
 			earlier := string(w.Read(file))
@@ -33,7 +33,7 @@ func TestInterruptedSwapIsNoManualChange(t *testing.T) {
 			w.File(file, strings.Replace(earlier, flag, flag+"    - "+added+"\n", 1), 0o600)
 
 			in := ReconfigureInput{DryRun: true, IgnorePreflight: []string{"all"}}
-			_, err := Refresh(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(phases.Event) {})
+			_, err := Refresh(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(workflow.Event) {})
 			if (err != nil) != refused || refused && !strings.Contains(err.Error(), "changed by hand") {
 				t.Errorf("with %s: %v, want a refusal: %t", added, err, refused)
 			}

@@ -4,21 +4,22 @@ import (
 	"context"
 	"runtime"
 
-	"github.com/hactl/hactl/app/upgrade/internal/obstacle"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/port/download"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/download"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/upgrade/obstacle"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/machine/prepare"
+	"github.com/hactl/hactl/phases/node/kubelet"
 )
 
 func migrationTask(s *common) *kubelet.Migration {
 	return &kubelet.Migration{Task: &s.Kubelet, API: s.survey.API, Limit: s.config.Timeouts.KubernetesAPI}
 }
 
-func downloadPhase() phases.Phase[Upgrading] {
-	p := phases.Lift(prepare.KubeletPhase(), func(s *Upgrading) *prepare.Task { return s.download })
+func downloadPhase() workflow.Phase[Upgrading] {
+	p := workflow.Lift(prepare.KubeletPhase(), func(s *Upgrading) *prepare.Task { return s.download })
 	p.Skip = skipIf("not requested: --replace-kubelet", func(s *Upgrading) bool { return s.download == nil })
 	return p
 }
@@ -37,8 +38,8 @@ func (x *session) downloadTask(c *config.Cluster, in UpgradeInput) (*prepare.Tas
 
 // kubeletCheck is the preflight check KubeletSettings. It also judges a kubelet that is only
 // installed, because any restart starts it.
-func (s *Upgrading) kubeletCheck() phases.Check {
-	return phases.Check{Name: "KubeletSettings", Run: func(ctx context.Context) error {
+func (s *Upgrading) kubeletCheck() faults.Check {
+	return faults.Check{Name: "KubeletSettings", Run: func(ctx context.Context) error {
 		next := s.target
 		if s.Kubelet.Program == nil {
 			next, _ = kubelet.Installed(ctx, s.Kubelet.Host) // check KubeletVersion reports why not
@@ -57,11 +58,11 @@ func (s *Upgrading) kubeletObstacles(ctx context.Context, clusterVersion, from, 
 	cluster.SetVersion(clusterVersion)
 	cluster.Emulate("")
 	task.Host, task.Cluster, task.Program, task.Healthy = host.NewOverlay(task.Host), &cluster, nil, assumeHealthy
-	list := []phases.Phase[kubelet.Migration]{
+	list := []workflow.Phase[kubelet.Migration]{
 		kubelet.FlagsPhase(),
-		phases.Lift(kubelet.ConfigPhase(), func(m *kubelet.Migration) *kubelet.Task { return m.Task }),
+		workflow.Lift(kubelet.ConfigPhase(), func(m *kubelet.Migration) *kubelet.Task { return m.Task }),
 	}
-	if err := phases.Run(ctx, list, &kubelet.Migration{Task: &task}, phases.Options{}); err != nil {
+	if err := workflow.Run(ctx, list, &kubelet.Migration{Task: &task}, workflow.Options{}); err != nil {
 		return err
 	}
 	return obstacle.Kubelet(ctx, task.Host, from, to)

@@ -10,16 +10,16 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/topology"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/phases/etcd/etcdmove"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // wanted returns the configuration that an input gives a cluster, and the changes in it.
 func (in *ApplyInput) wanted(from *config.Cluster) (*config.Cluster, []rollout.Change, error) {
 	to := rollout.Merge(from, in.Given, in.Kinds)
 	if in.MoveEtcd && (from.Datastore != nil || !slices.Contains(in.Kinds, kubeadm.KindCluster)) {
-		return nil, nil, phases.CodeUsage.Fault("--move-etcd needs a cluster with etcd, and a ClusterConfiguration", nil, "start from: hactl config print cluster")
+		return nil, nil, faults.CodeUsage.Fault("--move-etcd needs a cluster with etcd, and a ClusterConfiguration", nil, "start from: hactl config print cluster")
 	}
 	if in.MoveEtcd && from.Etcd.External != nil {
 		to.Etcd = in.Given.Etcd
@@ -42,14 +42,14 @@ func (in *ApplyInput) wanted(from *config.Cluster) (*config.Cluster, []rollout.C
 // etcd, unless both have the same data.
 func (x *session) judgeSwitch(ctx context.Context, now, next *corev1.Pod) error {
 	local, external := app.EtcdOfServer(now), app.EtcdOfServer(next)
-	inwards := topology.IsLocal(external.Endpoints)
-	if topology.IsLocal(local.Endpoints) == inwards || len(local.Endpoints) == 0 || len(external.Endpoints) == 0 {
+	inwards := etcdmove.IsLocal(external.Endpoints)
+	if etcdmove.IsLocal(local.Endpoints) == inwards || len(local.Endpoints) == 0 || len(external.Endpoints) == 0 {
 		return nil
 	}
 	if inwards {
 		local, external = external, local
 	}
-	return topology.JudgeSwitch(ctx, local.Endpoints[0], external.Endpoints, inwards, func(ctx context.Context) (etcd.Store, func() error, error) {
+	return etcdmove.JudgeSwitch(ctx, local.Endpoints[0], external.Endpoints, inwards, func(ctx context.Context) (etcd.Store, func() error, error) {
 		return x.m.DialStore(ctx, x.m.Host, external)
 	})
 }

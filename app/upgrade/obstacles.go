@@ -9,21 +9,21 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/app/upgrade/internal/obstacle"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdupgrade"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/upgrade/obstacle"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/shared/etcdstep"
-	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/upgrade"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // removedAPIsCheck is the preflight check RemovedAPIs.
-func (s *Upgrading) removedAPIsCheck() phases.Check {
-	return phases.Check{Name: "RemovedAPIs", Run: func(ctx context.Context) error {
+func (s *Upgrading) removedAPIsCheck() faults.Check {
+	return faults.Check{Name: "RemovedAPIs", Run: func(ctx context.Context) error {
 		used, err := obstacle.ReadRequested(ctx, s.survey.API, s.survey.Through)
 		return errors.Join(err, obstacle.APIs(ctx, s.survey.API, used, release.Nearest(s.target)), s.checkRuntimeConfig(ctx))
 	}}
@@ -120,5 +120,5 @@ func (x *session) externalVersions(ctx context.Context, c *config.Cluster) []str
 	}
 	defer func() { _ = hangUp() }()
 	health, _ := etcd.AwaitHealth(ctx, cluster)
-	return etcdstep.Versions(health)
+	return etcdupgrade.Versions(health)
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 func (p *plane) editNode(edit func(*corev1.Node)) *corev1.Node {
@@ -34,7 +34,7 @@ func TestRemovedLabelsStayRemoved(t *testing.T) {
 			t.Error("the node is excluded from load balancers again")
 		}
 		p.editNode(func(n *corev1.Node) { n.Labels[config.ControlPlaneRole] = "true" })
-		p.refused(func() error { return p.apply(verbosity("2")) }, phases.CodeUnsafe, "Node cp-1", "--adopt")
+		p.refused(func() error { return p.apply(verbosity("2")) }, faults.CodeUnsafe, "Node cp-1", "--adopt")
 		p.must(p.diff(DiffInput{Adopt: true}))
 		p.must(p.apply(verbosity("2")))
 		if role := p.editNode(func(*corev1.Node) {}).Labels[config.ControlPlaneRole]; role != "true" {
@@ -60,7 +60,7 @@ func TestStoppedTimerCanBeAdopted(t *testing.T) {
 		p.Host.SetService(timer, host.ServiceStatus{})
 		p.must(p.apply(clusterDoc + renewing))
 		p.must(p.Host.Services().Stop(t.Context(), timer))
-		p.refused(func() error { return p.apply(verbosity("1") + renewing) }, phases.CodeUnsafe, timer, "--adopt")
+		p.refused(func() error { return p.apply(verbosity("1") + renewing) }, faults.CodeUnsafe, timer, "--adopt")
 		p.must(p.diff(DiffInput{Adopt: true}))
 		p.must(p.apply(verbosity("1") + renewing))
 		if status, err := p.Host.Services().Status(t.Context(), timer); err != nil || status.Active {

@@ -8,24 +8,24 @@ import (
 
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/node"
-	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/certs/autorenew"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/pki"
+	"github.com/hactl/hactl/phases/certs/renewal"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/lb/loadbalancer"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/node/identity"
+	"github.com/hactl/hactl/phases/node/kubelet"
+	"github.com/hactl/hactl/phases/node/marknode"
 	"github.com/hactl/hactl/phases/upgrade"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // The phases that others need.
@@ -41,7 +41,7 @@ func kubeconfigTask(s *common) *kubeconfig.Task    { return &s.Kubeconfig }
 func kubeletTask(s *common) *kubelet.Task          { return &s.Kubelet }
 func localTask(s *common) *kubeconfig.Local        { return &s.local }
 func moveTask(s *configuring) *localbalancer.Move  { return &s.moved }
-func nodeTask(s *common) *node.Task                { return &s.Node }
+func nodeTask(s *common) *marknode.Task            { return &s.Node }
 func pkiTask(s *common) *pki.Task                  { return &s.PKI }
 func podsTask(s *common) *upgrade.Task             { return &s.pods }
 func preflightTask(s *common) *preflight.Task      { return &s.Preflight }
@@ -55,7 +55,7 @@ func signingTask(s *common) *rollout.Signing {
 }
 
 // planeOnly makes a worker skip a phase that is only for control planes.
-func planeOnly[S any](p phases.Phase[S], pods func(*S) *upgrade.Task) phases.Phase[S] {
+func planeOnly[S any](p workflow.Phase[S], pods func(*S) *upgrade.Task) workflow.Phase[S] {
 	if skip := p.Skip; !p.Worker {
 		p.Skip = func(s *S) string {
 			if reason := pods(s).NoPods(); reason != "" || skip == nil {
@@ -68,7 +68,7 @@ func planeOnly[S any](p phases.Phase[S], pods func(*S) *upgrade.Task) phases.Pha
 }
 
 // byRole is planeOnly for each phase.
-func byRole(list []phases.Phase[configuring]) []phases.Phase[configuring] {
+func byRole(list []workflow.Phase[configuring]) []workflow.Phase[configuring] {
 	for i, p := range list {
 		list[i] = planeOnly(p, func(s *configuring) *upgrade.Task { return &s.pods })
 	}
@@ -86,13 +86,13 @@ func skipIf[S any](reason string, skip func(*S) bool) func(*S) string {
 }
 
 // renewPhase renews the certificates. The components read them when they are replaced.
-func renewPhase() phases.Phase[Upgrading] {
-	return phases.Phase[Upgrading]{
+func renewPhase() workflow.Phase[Upgrading] {
+	return workflow.Phase[Upgrading]{
 		Name: certsPhase, Title: "renew the certificates",
 		Skip: func(s *Upgrading) string { return s.keep },
 		Apply: func(ctx context.Context, s *Upgrading) error {
 			list := append(renewal.Phases(certs.RenewableItems()), renewal.FinishPhase())
-			return phases.Run(ctx, list, &s.certs, phases.Options{Now: s.certs.Now})
+			return workflow.Run(ctx, list, &s.certs, workflow.Options{Now: s.certs.Now})
 		},
 	}
 }
@@ -105,38 +105,38 @@ func namesPhase() phase {
 		Skip: skipIf("the certificates have the right names", func(s *common) bool { return len(s.certs.Only) == 0 }),
 		Apply: func(ctx context.Context, s *common) error {
 			list := append(renewal.Phases(certs.RenewableItems()), renewal.FinishPhases()...)
-			return phases.Run(ctx, list, &s.certs, phases.Options{Now: s.certs.Now})
+			return workflow.Run(ctx, list, &s.certs, workflow.Options{Now: s.certs.Now})
 		},
 	}
 }
 
-func kubeletConfigPhase() phases.Phase[Upgrading] {
-	p := upgradePhase(phases.Lift(kubelet.ConfigPhase(), kubeletTask))
+func kubeletConfigPhase() workflow.Phase[Upgrading] {
+	p := upgradePhase(workflow.Lift(kubelet.ConfigPhase(), kubeletTask))
 	p.Skip = skipIf("no setting changes", func(s *Upgrading) bool { return s.kubeletStays })
 	return p
 }
 
 func kubeconfigsPhase() phase {
-	p := phases.Lift(kubeconfig.JoinPhase(), kubeconfigTask)
+	p := workflow.Lift(kubeconfig.JoinPhase(), kubeconfigTask)
 	p.Name = "kubeconfigs"
 	return p
 }
 
 func renewalTimerPhase() phase {
-	p := phases.Lift(autorenew.EnablePhase(), func(s *common) *autorenew.Setup { return &s.Renewal })
+	p := workflow.Lift(autorenew.EnablePhase(), func(s *common) *autorenew.Setup { return &s.Renewal })
 	p.Skip = skipIf("this node has no timer for it", func(s *common) bool { return !s.Renewal.Wanted })
 	return p
 }
 
-func snapshotTimerPhase() phases.Phase[configuring] {
-	p := phases.Lift(autosnapshot.EnablePhase(), func(s *configuring) *autosnapshot.Setup { return &s.saving })
+func snapshotTimerPhase() workflow.Phase[configuring] {
+	p := workflow.Lift(autosnapshot.EnablePhase(), func(s *configuring) *autosnapshot.Setup { return &s.saving })
 	p.Skip = skipIf("this node has no schedule", func(s *configuring) bool { return s.saving.Every == 0 })
 	return p
 }
 
 // uploadChangePhase is upload-config for a change, which can remove hactl's last own setting.
 func uploadChangePhase() phase {
-	p := phases.Lift(publish.ConfigPhase(), publishTask)
+	p := workflow.Lift(publish.ConfigPhase(), publishTask)
 	own := &p.Phases[len(p.Phases)-1]
 	skip := own.Skip
 	own.Skip = func(s *common) string {
@@ -172,7 +172,7 @@ func findBehind(ctx context.Context, s *common) error {
 }
 
 func addonPhase() phase {
-	p := phases.Lift(addons.Phase(), addonsTask)
+	p := workflow.Lift(addons.Phase(), addonsTask)
 	p.Skip = (*common).addonsWait
 	for i, addon := range p.Phases {
 		p.Phases[i].Skip = func(s *common) string {
@@ -186,13 +186,13 @@ func addonPhase() phase {
 }
 
 func addonsRunningPhase() phase {
-	p := phases.Lift(addons.RunningPhase(), addonsTask)
+	p := workflow.Lift(addons.RunningPhase(), addonsTask)
 	p.Skip = skipIf("this run starts no pods of addons", func(s *common) bool { return s.dryRun || s.addonsWait() != "" })
 	return p
 }
 
 func journalPhase() phase {
-	p := phases.Lift(claim.JournalPhase(), func(s *common) *claim.Journal { return &s.Journal })
+	p := workflow.Lift(claim.JournalPhase(), func(s *common) *claim.Journal { return &s.Journal })
 	p.Name, p.Title, p.Hidden = "post-upgrade", "record the version on this node", false
 	p.Skip = skipIf("this node has no journal of hactl", func(s *common) bool { return s.Journal.Record.Use == "" })
 	return p
@@ -201,12 +201,12 @@ func journalPhase() phase {
 const leavesFilesOut = "this run leaves files out"
 
 func endPhase() phase {
-	p := phases.Lift(rollout.EndPhase(), rolloutTask)
+	p := workflow.Lift(rollout.EndPhase(), rolloutTask)
 	p.Skip = skipIf(leavesFilesOut, func(s *common) bool { return s.dryRun })
 	return p
 }
 
-func endUpgradePhase() phases.Phase[Upgrading] {
+func endUpgradePhase() workflow.Phase[Upgrading] {
 	p := upgradePhase(endPhase())
 	p.Skip = skipIf(leavesFilesOut, func(s *Upgrading) bool { return s.partial || s.dryRun })
 	return p

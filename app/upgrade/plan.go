@@ -6,15 +6,16 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
 // UpgradePlan compares the cluster with another version of Kubernetes. It changes nothing.
 // An empty in.Version means the newest release that this hactl can install.
-func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(phases.Event)) (*upgrade.Plan, error) {
+func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(workflow.Event)) (*upgrade.Plan, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	x, err := connect(ctx, a, m, in.Kubeconfig, eventsOnly(notify))
@@ -46,7 +47,7 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 		in.Version = p.Path[0].Version
 	}
 	if err := rehearse(ctx, a, in, p, v.Newest()); err != nil {
-		p.Report(0, phases.Warningf("what else is in the way is not known: %v", err))
+		p.Report(0, faults.Warningf("what else is in the way is not known: %v", err))
 	}
 	now, err := compare(ctx, a, in.Kubeconfig, target{}, silent())
 	if err != nil {

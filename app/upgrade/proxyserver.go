@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
 )
 
 // keepProxyServer makes a change of the configuration keep a server that someone else has given

@@ -9,18 +9,19 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // ReconfigureInput is what all use cases need that give a node the cluster's configuration.
@@ -64,7 +65,7 @@ func (r *reconfiguration) target() target { return target{cluster: r.to, change:
 
 // Apply changes the configuration of the cluster, and gives it to this control plane. The
 // other nodes follow with Refresh. Title gets the title of the run, notify its events.
-func Apply(ctx context.Context, a *app.App, in ApplyInput, title func(string), notify func(phases.Event)) (*ReconfigureResult, error) {
+func Apply(ctx context.Context, a *app.App, in ApplyInput, title func(string), notify func(workflow.Event)) (*ReconfigureResult, error) {
 	x, err := begin(ctx, a, "hactl apply", in.ReconfigureInput, output{title, notify})
 	if err != nil {
 		return nil, err
@@ -165,7 +166,7 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 		s.widening = podnetwork.Widening{
 			Host: x.m.Host, API: x.m.API, From: change.from.Networking.PodSubnets, To: change.to.Networking.PodSubnets, DryRun: in.DryRun,
 		}
-		widen := phases.Lift(podnetwork.WidenPhase(), func(s *configuring) *podnetwork.Widening { return &s.widening })
+		widen := workflow.Lift(podnetwork.WidenPhase(), func(s *configuring) *podnetwork.Widening { return &s.widening })
 		list = slices.Insert(list, len(checkPhases()), widen)
 	}
 	return x.runRollout(ctx, list, s)
@@ -204,7 +205,7 @@ func (x *session) rolloutTasks(ctx context.Context, in ReconfigureInput, to targ
 	return s, nil
 }
 
-func (x *session) runRollout(ctx context.Context, list []phases.Phase[configuring], s *configuring) (r *ReconfigureResult, err error) {
+func (x *session) runRollout(ctx context.Context, list []workflow.Phase[configuring], s *configuring) (r *ReconfigureResult, err error) {
 	x.title("configuration of " + s.Kubelet.Node.Name)
 	if err := x.run(ctx, list, s); err != nil {
 		return nil, err
@@ -237,7 +238,7 @@ func leadsToCluster(ctx context.Context, m *app.Machine, url string) error {
 	// A load balancer may send the first connection to a server that is busy or restarts.
 	err := wait.For(ctx, wait.Busy, wait.Succeeds("an API server is ready", app.Readiness(api), kube.Temporary))
 	if err != nil {
-		return phases.CodePreflight.Fault("no API server of this cluster answers at "+url, err, "see why: hactl lb check "+strings.TrimPrefix(url, "https://"))
+		return faults.CodePreflight.Fault("no API server of this cluster answers at "+url, err, "see why: hactl lb check "+strings.TrimPrefix(url, "https://"))
 	}
 	return nil
 }
@@ -258,7 +259,7 @@ type ReconfigureResult struct {
 }
 
 // Code is 1 if the same command has to run again.
-func (r *ReconfigureResult) Code() phases.Code { return app.FailedUnless(len(r.Unnamed) == 0) }
+func (r *ReconfigureResult) Code() faults.Code { return app.FailedUnless(len(r.Unnamed) == 0) }
 
 // Text writes the result for people.
 func (r *ReconfigureResult) Text(w io.Writer) error {

@@ -20,14 +20,14 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/autorenew"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/host/hosttest"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/certs/autorenew"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // TestApplyPlan: a change of the configuration changes what follows from it, and nothing else.
@@ -57,7 +57,7 @@ func TestApplyPlan(t *testing.T) {
 				}
 				in := ApplyInput{Given: &docs.Init.Cluster, Kinds: docs.Kinds}
 				in.DryRun, in.IgnorePreflight = true, []string{"all"}
-				r, err := Apply(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(phases.Event) {})
+				r, err := Apply(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(workflow.Event) {})
 				if err != nil {
 					t.Fatal(app.Explain(err))
 				}
@@ -100,7 +100,7 @@ func TestApplyEmpty(t *testing.T) {
 		}
 		in := ApplyInput{Given: &docs.Init.Cluster, Kinds: docs.Kinds}
 		in.DryRun, in.IgnorePreflight = true, []string{"all"}
-		r, err := Apply(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(phases.Event) {})
+		r, err := Apply(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(workflow.Event) {})
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
@@ -147,10 +147,10 @@ func TestRefreshInterrupted(t *testing.T) {
 		to := *from
 		to.CertificateValidity += time.Hour
 		begun := &rollout.Task{API: w.API, Limit: time.Second, Node: "cp-1", From: from, To: &to}
-		if err := phases.Run(t.Context(), []phases.Phase[rollout.Task]{rollout.RecordPhase()}, begun, phases.Options{}); err != nil {
+		if err := workflow.Run(t.Context(), []workflow.Phase[rollout.Task]{rollout.RecordPhase()}, begun, workflow.Options{}); err != nil {
 			t.Fatal(err)
 		}
-		r, err := Refresh(t.Context(), &app.App{Ports: w.Ports()}, ReconfigureInput{DryRun: true, IgnorePreflight: []string{"all"}}, func(string) {}, func(phases.Event) {})
+		r, err := Refresh(t.Context(), &app.App{Ports: w.Ports()}, ReconfigureInput{DryRun: true, IgnorePreflight: []string{"all"}}, func(string) {}, func(workflow.Event) {})
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
@@ -182,7 +182,7 @@ func TestRefreshOvertaken(t *testing.T) {
 			}
 			return nil
 		})
-		r, err := Refresh(t.Context(), &app.App{Ports: w.Ports()}, ReconfigureInput{DryRun: true, IgnorePreflight: []string{"all"}}, func(string) {}, func(phases.Event) {})
+		r, err := Refresh(t.Context(), &app.App{Ports: w.Ports()}, ReconfigureInput{DryRun: true, IgnorePreflight: []string{"all"}}, func(string) {}, func(workflow.Event) {})
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
@@ -199,7 +199,7 @@ func TestTimerFollows(t *testing.T) {
 	h := hosttest.NewMemory()
 	h.SetService(autorenew.Timer, host.ServiceStatus{})
 	s := &autorenew.Setup{Host: h, CertDir: config.DefaultCertsDir, Executable: func() (string, error) { return "/usr/bin/hactl", nil }}
-	if err := phases.Run(t.Context(), []phases.Phase[autorenew.Setup]{autorenew.EnablePhase()}, s, phases.Options{}); err != nil {
+	if err := workflow.Run(t.Context(), []workflow.Phase[autorenew.Setup]{autorenew.EnablePhase()}, s, workflow.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	unit, err := h.ReadFile(t.Context(), "/etc/systemd/system/hactl-certs.service")
@@ -208,7 +208,7 @@ func TestTimerFollows(t *testing.T) {
 	}
 	_, paths, _ := strings.Cut(string(unit), "\nReadWritePaths=")
 	paths, _, _ = strings.Cut(paths, "\n")
-	phases.Walk(refreshPhases(), func(name string, p *phases.Phase[configuring]) {
+	workflow.Walk(refreshPhases(), func(name string, p *workflow.Phase[configuring]) {
 		for _, file := range p.Writes {
 			if strings.HasPrefix(file, "/") && !slices.ContainsFunc(strings.Fields(paths), func(dir string) bool { return strings.HasPrefix(file, strings.TrimPrefix(dir, "-")+"/") }) {
 				t.Errorf("%s cannot write %s: only %s", name, file, paths)
@@ -309,7 +309,7 @@ func TestApplyKeepsRenewedCA(t *testing.T) {
 		}
 		in := ApplyInput{Given: &docs.Init.Cluster, Kinds: docs.Kinds}
 		in.DryRun, in.IgnorePreflight = true, []string{"all"}
-		r, err := Apply(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(phases.Event) {})
+		r, err := Apply(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(workflow.Event) {})
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
@@ -344,7 +344,7 @@ func TestApplyOlderEtcd(t *testing.T) {
 		}
 		in := ApplyInput{Given: &docs.Init.Cluster, Kinds: docs.Kinds}
 		in.DryRun, in.IgnorePreflight = true, []string{"all"}
-		r, err := Apply(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(phases.Event) {})
+		r, err := Apply(t.Context(), &app.App{Ports: w.Ports()}, in, func(string) {}, func(workflow.Event) {})
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}
@@ -377,10 +377,10 @@ func TestRefreshRemovedFlag(t *testing.T) {
 		if err := w.API.Set(cm); err != nil {
 			t.Fatal(err)
 		}
-		if err := phases.Run(t.Context(), []phases.Phase[rollout.Task]{rollout.RecordPhase(), rollout.StoredPhase()}, task, phases.Options{}); err != nil {
+		if err := workflow.Run(t.Context(), []workflow.Phase[rollout.Task]{rollout.RecordPhase(), rollout.StoredPhase()}, task, workflow.Options{}); err != nil {
 			t.Fatal(err)
 		}
-		r, err := Refresh(t.Context(), &app.App{Ports: w.Ports()}, ReconfigureInput{DryRun: true}, func(string) {}, func(phases.Event) {})
+		r, err := Refresh(t.Context(), &app.App{Ports: w.Ports()}, ReconfigureInput{DryRun: true}, func(string) {}, func(workflow.Event) {})
 		if err != nil {
 			t.Fatal(app.Explain(err))
 		}

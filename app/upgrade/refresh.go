@@ -10,13 +10,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // Refresh gives this node the configuration that the cluster has.
-func Refresh(ctx context.Context, a *app.App, in ReconfigureInput, title func(string), notify func(phases.Event)) (*ReconfigureResult, error) {
+func Refresh(ctx context.Context, a *app.App, in ReconfigureInput, title func(string), notify func(workflow.Event)) (*ReconfigureResult, error) {
 	x, err := begin(ctx, a, "hactl node refresh", in, output{title, notify})
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (x *session) refresh(ctx context.Context, in ReconfigureInput, p *rollout.P
 
 // Follow is Refresh for a timer. Nobody watches it, so it applies only a rollout that a control
 // plane has signed and that is newer than what this node has. Any other gets a warning.
-func Follow(ctx context.Context, a *app.App, notify func(phases.Event)) error {
+func Follow(ctx context.Context, a *app.App, notify func(workflow.Event)) error {
 	out := eventsOnly(notify)
 	if !rolloutDue(ctx, a, out) { // most runs end here, without taking the lock
 		return nil

@@ -11,10 +11,10 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 func verbosity(level string) string {
@@ -122,8 +122,8 @@ func TestGuardIgnoresAnnotation(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		p.missed("1", "2")
 		p.edit(schedulerFile, "cpu: 100m", "cpu: 110m")
-		p.refused(p.follow, phases.CodeUnsafe, schedulerFile)
-		p.refused(func() error { return p.apply(verbosity("3")) }, phases.CodeUnsafe, schedulerFile)
+		p.refused(p.follow, faults.CodeUnsafe, schedulerFile)
+		p.refused(func() error { return p.apply(verbosity("3")) }, faults.CodeUnsafe, schedulerFile)
 	})
 }
 

@@ -14,14 +14,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/wrongtype"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/wrongtype"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/node/kubelet"
 	"github.com/hactl/hactl/templates/patch"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -53,7 +54,7 @@ func readDocuments(ctx context.Context, files host.Files) (documents, error) {
 			docs[file], err = normalize[corev1.Pod](data)
 		}
 		if err != nil {
-			return nil, phases.CodePreflight.Fault(file+" cannot be read", err, "correct it, then run the same command again")
+			return nil, faults.CodePreflight.Fault(file+" cannot be read", err, "correct it, then run the same command again")
 		}
 	}
 	return docs, nil
@@ -72,8 +73,8 @@ func (s *common) render(ctx context.Context) (documents, error) {
 	files, task := host.NewOverlay(s.Kubelet.Host), s.Kubelet
 	task.Host, task.Healthy = files, assumeHealthy
 	task.Program = nil
-	if err := phases.Run(ctx, []phases.Phase[kubelet.Task]{kubelet.ConfigPhase()}, &task, phases.Options{}); err != nil {
-		return nil, phases.CodePreflight.Fault("the kubelet's configuration cannot be made", app.WithoutPhase(err))
+	if err := workflow.Run(ctx, []workflow.Phase[kubelet.Task]{kubelet.ConfigPhase()}, &task, workflow.Options{}); err != nil {
+		return nil, faults.CodePreflight.Fault("the kubelet's configuration cannot be made", app.WithoutPhase(err))
 	}
 	docs, err := readDocuments(ctx, files)
 	if err != nil || s.pods.Worker {

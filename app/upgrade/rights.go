@@ -9,10 +9,10 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
 	"github.com/hactl/hactl/templates/patch"
 )
 
@@ -37,8 +37,8 @@ func (x *session) keepRights(ctx context.Context, s *Upgrading, in UpgradeInput)
 func (x *session) editedRights(ctx context.Context, s *Upgrading) (titles []string, err error) {
 	objects, dry := kube.NewOverlay(x.m.API), s.common
 	dry.leaveAlone(objects, func(o kube.Object) bool { return !isKubeadmRight(o) || s.adopted.Leave(o) })
-	list := []phase{phases.Lift(publish.ConfigPhase(), publishTask), phases.Lift(token.RightsPhase(), tokenTask)}
-	if err := phases.Run(ctx, list, &dry, phases.Options{Now: x.m.Now}); err != nil {
+	list := []phase{workflow.Lift(publish.ConfigPhase(), publishTask), workflow.Lift(token.RightsPhase(), tokenTask)}
+	if err := workflow.Run(ctx, list, &dry, workflow.Options{Now: x.m.Now}); err != nil {
 		return nil, fmt.Errorf("compare the rights of nodes: %w", app.WithoutPhase(err))
 	}
 	for _, c := range objects.Changes() {

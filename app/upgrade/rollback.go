@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/kubelet"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/node/kubelet"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
 // Rollback is Upgrade to the version that this control plane had before its last upgrade. It
 // ignores in.Version.
-func Rollback(ctx context.Context, a *app.App, in UpgradeInput, title func(string), notify func(phases.Event)) (*UpgradeResult, error) {
+func Rollback(ctx context.Context, a *app.App, in UpgradeInput, title func(string), notify func(workflow.Event)) (*UpgradeResult, error) {
 	cmd := applyCommand()
 	o, err := app.Options(cmd.phases, in.Only, in.Config.SkipPhases, notify, a.Now)
 	if err != nil {
@@ -37,7 +37,7 @@ func Rollback(ctx context.Context, a *app.App, in UpgradeInput, title func(strin
 }
 
 func backupPhase() phase {
-	p := phases.Lift(upgrade.BackupPhase(), func(s *common) *upgrade.Backup { return &s.backup })
+	p := workflow.Lift(upgrade.BackupPhase(), func(s *common) *upgrade.Backup { return &s.backup })
 	p.Skip = skipIf("a dry run changes nothing", func(s *common) bool { return s.dryRun })
 	return p
 }
@@ -47,7 +47,7 @@ func (x *session) backupTask(s *common) upgrade.Backup {
 		Task: &s.pods, Now: x.m.Now,
 		KubeletChanges: func(ctx context.Context) (bool, error) {
 			state, err := kubelet.ConfigPhase().Observe(ctx, &s.Kubelet)
-			return state != phases.Done, err
+			return state != workflow.Done, err
 		},
 		Dial: func(ctx context.Context, endpoints []string) (upgrade.Source, func() error, error) {
 			return x.m.DialSource(ctx, x.m.Host, app.StackedCredentials(s.config.Cluster.CertificatesDir), endpoints)

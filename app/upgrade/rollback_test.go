@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // copyable is an etcd in memory with a database to copy.
@@ -28,7 +28,7 @@ func (p *plane) rollback() error {
 
 func TestRollback(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
-		p.refused(p.rollback, phases.CodeUsage, "no record")
+		p.refused(p.rollback, faults.CodeUsage, "no record")
 		p.must(p.upgrade())
 		for range 2 {
 			p.must(p.rollback())
@@ -36,7 +36,7 @@ func TestRollback(t *testing.T) {
 		}
 		p.edit(serverFile, ":v1.37.1", ":v1.36.5")
 		p.must(p.upgrade())
-		p.refused(p.rollback, phases.CodeUnsafe, "too late", "v1.36.5")
+		p.refused(p.rollback, faults.CodeUnsafe, "too late", "v1.36.5")
 	})
 }
 
@@ -59,6 +59,6 @@ func TestBackups(t *testing.T) {
 		}
 		p.wants(path.Dir(copies["etcd.db"][0])+"/etcd.yaml", "max-txn-ops=3")
 		p.Host.Handle("df", func([]string) ([]byte, error) { return []byte("/dev/sda1 9 9 0 100% /\n"), nil })
-		p.refused(func() error { return change(5) }, phases.CodePreflight, "BackupSpace")
+		p.refused(func() error { return change(5) }, faults.CodePreflight, "BackupSpace")
 	})
 }

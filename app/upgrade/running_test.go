@@ -15,9 +15,10 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // deadWebhook is a cluster that admits no pod.
@@ -30,7 +31,7 @@ func (deadWebhook) Admit(context.Context, *corev1.Pod) error {
 func TestDeadWebhook(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		p.app.DialAPI = func(host.Files, string, []string) kube.API { return deadWebhook{p.API} }
-		p.refused(p.upgrade, phases.CodePreflight, "PodAdmission", "policy.example.com")
+		p.refused(p.upgrade, faults.CodePreflight, "PodAdmission", "policy.example.com")
 	})
 }
 
@@ -82,7 +83,7 @@ func TestFailingProbeRollsBack(t *testing.T) {
 func TestSettingThatFailsTheProbesIsRefusedOnlyIfItIsNew(t *testing.T) {
 	const closed = clusterDoc + "apiServer: {extraArgs: [{name: anonymous-auth, value: 'false'}]}\n"
 	onPlane(t, func(t *testing.T, p *plane) {
-		p.refused(func() error { return p.apply(closed) }, phases.CodePreflight, "anonymous-auth=false refuses the probes")
+		p.refused(func() error { return p.apply(closed) }, faults.CodePreflight, "anonymous-auth=false refuses the probes")
 		docs, err := kubeadm.LoadShared("file", []byte(closed))
 		p.must(err)
 		in := ApplyInput{Given: &docs.Init.Cluster, Kinds: docs.Kinds}
@@ -168,7 +169,7 @@ func TestSingleMemberMessages(t *testing.T) {
 		p.edit(etcdFile, "cpu: 100m", "cpu: 110m")
 		said := ""
 		_, err := Diff(t.Context(), p.app, DiffInput{Drop: true, AllowOutage: true}, func(string) {},
-			func(e phases.Event) { said += fmt.Sprintln(e) })
+			func(e workflow.Event) { said += fmt.Sprintln(e) })
 		p.must(err)
 		if strings.Contains(said, "new leader") || strings.Count(said, "only member of etcd") != 1 {
 			t.Error(said)

@@ -7,12 +7,13 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/restart"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/controlplane/restart"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/upgrade"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // session is one command's connection to this node and its cluster.
@@ -28,12 +29,12 @@ type session struct {
 // output receives the titles and the events of a command.
 type output struct {
 	title  func(string)
-	notify func(phases.Event)
+	notify func(workflow.Event)
 }
 
-func eventsOnly(notify func(phases.Event)) output { return output{func(string) {}, notify} }
+func eventsOnly(notify func(workflow.Event)) output { return output{func(string) {}, notify} }
 
-func silent() output { return eventsOnly(func(phases.Event) {}) }
+func silent() output { return eventsOnly(func(workflow.Event) {}) }
 
 // connect opens a session on m without locking it. The caller closes m.
 func connect(ctx context.Context, a *app.App, m *app.Machine, kubeconfig string, out output) (*session, error) {
@@ -74,19 +75,19 @@ func recoverServer(ctx context.Context, m *app.Machine, in ReconfigureInput, out
 		return err
 	}
 	out.title("start of this node's API server")
-	list := []phases.Phase[restart.Restarter]{upgrade.RecoverPhase()}
-	return phases.Run(ctx, list, r, phases.Options{Notify: out.notify, Now: m.Now})
+	list := []workflow.Phase[restart.Restarter]{upgrade.RecoverPhase()}
+	return workflow.Run(ctx, list, r, workflow.Options{Notify: out.notify, Now: m.Now})
 }
 
 // run runs the phases that only names, or all of the list.
-func (x *session) run(ctx context.Context, list []phases.Phase[configuring], s *configuring, only ...string) error {
-	return phases.Run(ctx, list, s, phases.Options{Only: only, Notify: app.Visible(list, x.notify), Now: x.m.Now})
+func (x *session) run(ctx context.Context, list []workflow.Phase[configuring], s *configuring, only ...string) error {
+	return workflow.Run(ctx, list, s, workflow.Options{Only: only, Notify: app.Visible(list, x.notify), Now: x.m.Now})
 }
 
 // recorded returns the configuration of the cluster, with that of kube-proxy. It refuses a worker.
 func (x *session) recorded(ctx context.Context) (*config.Cluster, error) {
 	if x.own == "" {
-		return nil, phases.CodeUsage.Fault("the cluster's configuration changes on a control plane, and this node is a worker", nil,
+		return nil, faults.CodeUsage.Fault("the cluster's configuration changes on a control plane, and this node is a worker", nil,
 			"run it on a control plane", "then run on this node: hactl node refresh")
 	}
 	return x.m.Fetch(ctx, x.own)
@@ -94,13 +95,13 @@ func (x *session) recorded(ctx context.Context) (*config.Cluster, error) {
 
 // published reads the latest rollout and the configuration that goes with it.
 func (x *session) published(ctx context.Context) (*rollout.Published, error) {
-	p, err := rollout.ReadPublished(phases.Reporting(ctx, "connect", x.notify, x.m.Now), x.m.API, apiLimit())
+	p, err := rollout.ReadPublished(workflow.Reporting(ctx, "connect", x.notify, x.m.Now), x.m.API, apiLimit())
 	return p, explainSilence(err)
 }
 
 // mayBegin returns a fault if a change has to wait for another one.
 func (x *session) mayBegin(ctx context.Context, c app.Change) error {
-	ctx = phases.Reporting(ctx, "connect", x.notify, x.m.Now)
+	ctx = workflow.Reporting(ctx, "connect", x.notify, x.m.Now)
 	return explainSilence(x.m.MayBegin(ctx, c, x.m.API))
 }
 
@@ -116,5 +117,5 @@ func explainSilence(err error) error {
 	if !errors.As(err, &late) {
 		return err
 	}
-	return phases.CodeTimeout.Fault("the cluster does not answer", err, app.Access{Kubeconfigs: app.AdminKubeconfigs}.Silent()...)
+	return faults.CodeTimeout.Fault("the cluster does not answer", err, app.Access{Kubeconfigs: app.AdminKubeconfigs}.Silent()...)
 }

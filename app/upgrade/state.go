@@ -3,21 +3,21 @@ package upgrade
 import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/controlplane/restart"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/drift"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/podnetwork"
-	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/restart"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/phases/addons/podnetwork"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
+	"github.com/hactl/hactl/phases/certs/renewal"
+	"github.com/hactl/hactl/phases/controlplane/drift"
+	"github.com/hactl/hactl/phases/etcd/autosnapshot"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/lb/localbalancer"
+	"github.com/hactl/hactl/phases/machine/prepare"
 	"github.com/hactl/hactl/phases/upgrade"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // common has the tasks that write a node's files and the cluster's objects, for all commands.
@@ -68,22 +68,22 @@ type configuring struct {
 }
 
 // phase is one that all commands can run.
-type phase = phases.Phase[common]
+type phase = workflow.Phase[common]
 
-func upgradePhase(p phase) phases.Phase[Upgrading] {
-	return phases.Lift(p, func(s *Upgrading) *common { return &s.common })
+func upgradePhase(p phase) workflow.Phase[Upgrading] {
+	return workflow.Lift(p, func(s *Upgrading) *common { return &s.common })
 }
 
-func inUpgrade(list ...phase) (lifted []phases.Phase[Upgrading]) {
+func inUpgrade(list ...phase) (lifted []workflow.Phase[Upgrading]) {
 	for _, p := range list {
 		lifted = append(lifted, upgradePhase(p))
 	}
 	return lifted
 }
 
-func inConfig(list ...phase) (lifted []phases.Phase[configuring]) {
+func inConfig(list ...phase) (lifted []workflow.Phase[configuring]) {
 	for _, p := range list {
-		lifted = append(lifted, phases.Lift(p, func(s *configuring) *common { return &s.common }))
+		lifted = append(lifted, workflow.Lift(p, func(s *configuring) *common { return &s.common }))
 	}
 	return lifted
 }

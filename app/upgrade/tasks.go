@@ -10,24 +10,25 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/claim"
+	"github.com/hactl/hactl/phases/bootstrap/claim"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/bootstrap/token"
+	"github.com/hactl/hactl/phases/certs/kubeconfig"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/drift"
-	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/member"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/rootless"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/phases/controlplane/drift"
+	"github.com/hactl/hactl/phases/controlplane/rootless"
+	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/node/kubelet"
 	"github.com/hactl/hactl/phases/upgrade"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 	"github.com/hactl/hactl/templates/patch"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -158,7 +159,7 @@ func restartTimeouts(t config.Timeouts) config.Timeouts {
 }
 
 // setChecks makes the task of the preflight checks that all commands share, with the command's own.
-func (x *session) setChecks(s *common, own ...phases.Check) {
+func (x *session) setChecks(s *common, own ...faults.Check) {
 	t := x.m.PreflightOf(s.config, !s.pods.Worker)
 	t.AlreadyInitialised = func(context.Context) (bool, error) { return true, nil }
 	var etcd *member.Task
@@ -219,9 +220,9 @@ func changedPods(ctx context.Context, m *app.Machine, s *common, withEtcd bool) 
 	plane, etcd := s.ControlPlane, s.member
 	plane.Files, plane.Replace, plane.Accounts = files, nil, rootless.For(files, plane.Cluster)
 	etcd.Files, etcd.Replace, etcd.Accounts = files, nil, plane.Accounts
-	err := phases.Run(ctx, []phases.Phase[controlplane.Task]{controlplane.Phase()}, &plane, phases.Options{Now: m.Now})
+	err := workflow.Run(ctx, []workflow.Phase[controlplane.Task]{controlplane.Phase()}, &plane, workflow.Options{Now: m.Now})
 	if err == nil && withEtcd {
-		err = phases.Run(ctx, []phases.Phase[member.Task]{member.Phase()}, &etcd, phases.Options{Now: m.Now})
+		err = workflow.Run(ctx, []workflow.Phase[member.Task]{member.Phase()}, &etcd, workflow.Options{Now: m.Now})
 	}
 	if err != nil {
 		return nil, err

@@ -12,16 +12,17 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/etcd/etcdupgrade"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/drain"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/rollout"
-	"github.com/hactl/hactl/phases/shared/drain"
-	"github.com/hactl/hactl/phases/shared/etcdstep"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/bootstrap/publish"
+	"github.com/hactl/hactl/phases/machine/preflight"
+	"github.com/hactl/hactl/phases/node/kubelet"
 	"github.com/hactl/hactl/phases/upgrade"
+	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
 // Consent is what the operator accepts of a drain.
@@ -62,7 +63,7 @@ type UpgradeInput struct {
 
 // Upgrade takes this node to another version of Kubernetes. Title gets the title of the
 // run, notify its events.
-func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string), notify func(phases.Event)) (*UpgradeResult, error) {
+func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string), notify func(workflow.Event)) (*UpgradeResult, error) {
 	cmd := in.command()
 	o, err := app.Options(cmd.phases, in.Only, in.Config.SkipPhases, notify, a.Now)
 	if err != nil {
@@ -74,7 +75,7 @@ func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string
 	}
 	defer x.close()
 	if x.own == "" && cmd.begins {
-		return nil, phases.CodeUsage.Fault("an upgrade begins on a control plane, and this node is a worker", nil,
+		return nil, faults.CodeUsage.Fault("an upgrade begins on a control plane, and this node is a worker", nil,
 			"run it on a control plane", "then run on this node: hactl upgrade node")
 	}
 	r, err := x.upgrade(ctx, in, cmd, o)
@@ -110,7 +111,7 @@ func withNeeded(only []string) []string {
 	return all
 }
 
-func (x *session) upgrade(ctx context.Context, in UpgradeInput, cmd command, o phases.Options) (*UpgradeResult, error) {
+func (x *session) upgrade(ctx context.Context, in UpgradeInput, cmd command, o workflow.Options) (*UpgradeResult, error) {
 	for _, w := range in.Warnings {
 		x.notify(x.m.Warning(w))
 	}
@@ -138,7 +139,7 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, cmd command, o p
 	if len(o.Only) == 0 {
 		x.title("upgrade of " + s.Kubelet.Node.Name + " to " + s.goal)
 	}
-	if err := phases.Run(ctx, cmd.phases, s, o); err != nil {
+	if err := workflow.Run(ctx, cmd.phases, s, o); err != nil {
 		return nil, err
 	}
 	if err := x.m.NotePatches(ctx, in.Only, in.Config.PatchesDir); err != nil {
@@ -154,9 +155,9 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, cmd command, o p
 
 // judgeWithoutPreflight refuses conflicts for a phase that runs alone, and warns of them if the
 // user skips the preflight checks.
-func (x *session) judgeWithoutPreflight(ctx context.Context, s *Upgrading, o phases.Options) error {
+func (x *session) judgeWithoutPreflight(ctx context.Context, s *Upgrading, o workflow.Options) error {
 	name := preflight.UpgradePhase().Name
-	for _, conflict := range phases.Findings(s.conflicts(ctx)) {
+	for _, conflict := range faults.Findings(s.conflicts(ctx)) {
 		switch {
 		case slices.Contains(o.Skip, name):
 			x.notify(x.m.Warning(conflict.Error()))
@@ -169,7 +170,7 @@ func (x *session) judgeWithoutPreflight(ctx context.Context, s *Upgrading, o pha
 
 // UpgradeDiff shows what Upgrade would change in files and objects of this node. It
 // changes nothing.
-func UpgradeDiff(ctx context.Context, a *app.App, in UpgradeInput, notify func(phases.Event)) (*UpgradeResult, error) {
+func UpgradeDiff(ctx context.Context, a *app.App, in UpgradeInput, notify func(workflow.Event)) (*UpgradeResult, error) {
 	in.Config.DryRun, in.Config.RenewCertificates = true, false
 	cmd := in.command()
 	o, err := app.Options(cmd.phases, in.Only, append(in.Config.SkipPhases, preflight.UpgradePhase().Name), notify, a.Now)
@@ -248,7 +249,7 @@ func (r *UpgradeResult) printRemaining(p *report.Printer) {
 		p.Line("")
 		p.Line("etcd needs another step to reach the minor version that comes with %s:", r.Version)
 		for _, n := range r.EtcdRemaining {
-			p.Line("  on %s: %s", n, etcdstep.Command)
+			p.Line("  on %s: %s", n, etcdupgrade.Command)
 		}
 	}
 	if len(r.Remaining) > 0 {

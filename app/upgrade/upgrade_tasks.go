@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/machine/prepare"
+	"github.com/hactl/hactl/phases/node/kubelet"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
@@ -58,7 +58,7 @@ func (x *session) newUpgrading(ctx context.Context, c *config.Init, in UpgradeIn
 
 // completeUpgrade makes the tasks keep manual changes and renew certificates, and sets the preflight
 // checks, with those of the command.
-func (x *session) completeUpgrade(ctx context.Context, s *Upgrading, in UpgradeInput, checks ...phases.Check) error {
+func (x *session) completeUpgrade(ctx context.Context, s *Upgrading, in UpgradeInput, checks ...faults.Check) error {
 	if err := x.carryEdits(ctx, s, in); err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (x *session) completeUpgrade(ctx context.Context, s *Upgrading, in UpgradeI
 	x.addVersionChecks(ctx, s, in)
 	t := &s.Preflight
 	t.Images = s.keptImages(t.Images)
-	t.Extra = append(slices.Concat(t.Extra, checks), phases.Check{Name: manualCheck, Run: s.conflicts})
+	t.Extra = append(slices.Concat(t.Extra, checks), faults.Check{Name: manualCheck, Run: s.conflicts})
 	if !s.pods.Worker {
 		t.Extra = append(t.Extra, addons.AdmissionCheck(&s.addons))
 	}
@@ -86,12 +86,12 @@ func (x *session) completeUpgrade(ctx context.Context, s *Upgrading, in UpgradeI
 }
 
 // programChecks are the preflight checks of the kubelet that the run starts.
-func (s *Upgrading) programChecks() []phases.Check {
+func (s *Upgrading) programChecks() []faults.Check {
 	switch {
 	case s.download != nil:
-		return []phases.Check{prepare.KubeletCheck(s.download)}
+		return []faults.Check{prepare.KubeletCheck(s.download)}
 	case s.Kubelet.Program != nil:
-		return []phases.Check{kubelet.InstalledCheck(&s.Kubelet)}
+		return []faults.Check{kubelet.InstalledCheck(&s.Kubelet)}
 	}
 	return nil
 }

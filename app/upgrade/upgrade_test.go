@@ -14,8 +14,9 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // TestUpgradeDiff: an upgrade changes what depends on the version, and nothing else.
@@ -55,7 +56,7 @@ func TestUpgradeDiff(t *testing.T) {
 					t.Fatal(err)
 				}
 				in := UpgradeInput{Version: c.to, Emulate: c.emulate, Config: config.UpgradeNode{Etcd: true}}
-				r, err := UpgradeDiff(t.Context(), &app.App{Ports: w.Ports()}, in, func(phases.Event) {})
+				r, err := UpgradeDiff(t.Context(), &app.App{Ports: w.Ports()}, in, func(workflow.Event) {})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -88,12 +89,12 @@ func TestUpgradeUnanswered(t *testing.T) {
 		time.Sleep(time.Minute) // the kubelet has started everything
 		w.Up.Store(false)
 		told := ""
-		x := session{m: m, output: eventsOnly(func(e phases.Event) { told += e.Reason })}
+		x := session{m: m, output: eventsOnly(func(e workflow.Event) { told += e.Reason })}
 		_, _, err := x.upgradeConfig(t.Context(), UpgradeInput{})
 		if err == nil {
 			t.Fatal("no error")
 		}
-		if x := app.Explain(err); x.Code != phases.CodeTimeout || !strings.Contains(x.String(), "crictl ps") {
+		if x := app.Explain(err); x.Code != faults.CodeTimeout || !strings.Contains(x.String(), "crictl ps") {
 			t.Errorf("got %s", x)
 		}
 		if !strings.Contains(told, "waiting until the API server answers") {

@@ -20,11 +20,12 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
 )
 
 const (
@@ -96,8 +97,8 @@ func (p *plane) must(err error) {
 	}
 }
 
-func (p *plane) notify(e phases.Event) {
-	if e.Kind == phases.Warning {
+func (p *plane) notify(e workflow.Event) {
+	if e.Kind == workflow.Warning {
 		p.warnings = append(p.warnings, e.Reason)
 	}
 }
@@ -146,7 +147,7 @@ func (p *plane) apply(file string) error {
 }
 
 // refused checks that a command fails with a code, names all words, and changes nothing.
-func (p *plane) refused(command func() error, code phases.Code, words ...string) {
+func (p *plane) refused(command func() error, code faults.Code, words ...string) {
 	p.T.Helper()
 	before := p.Snapshot()
 	err := command()

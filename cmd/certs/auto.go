@@ -3,7 +3,7 @@ package certs
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/hactl/hactl/app/autorenew"
+	"github.com/hactl/hactl/app/certs/autorenew"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 )

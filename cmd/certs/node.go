@@ -8,8 +8,7 @@ import (
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // certsFlags select the certificates, and the node that they are for.
@@ -40,9 +39,9 @@ func (f *certsFlags) input(h *cli.Program, r render.Renderer) (in certs.Node, er
 	}
 	if f.address != "" {
 		if in.Address, err = netip.ParseAddr(f.address); err != nil {
-			return in, &phases.Fault{
+			return in, &faults.Fault{
 				What: "--apiserver-advertise-address is not an address", Why: err,
-				Fixes: nodeinfo.Words("write it as 10.0.0.12"), Exit: phases.CodeUsage,
+				Fixes: faults.Words("write it as 10.0.0.12"), Exit: faults.CodeUsage,
 			}
 		}
 	}

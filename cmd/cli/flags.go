@@ -7,7 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // flag describes a flag. Its type is that of the variable it is for.

@@ -3,7 +3,7 @@ package cli
 import (
 	"time"
 
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // clusterFlags are those that only hactl cluster has.

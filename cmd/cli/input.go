@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // ReadInput reads a file, or standard input for "-", of up to 4 MiB.
@@ -21,9 +21,9 @@ func (s Streams) ReadInput(name string) (data []byte, err error) {
 	var size *textfile.SizeError
 	switch {
 	case errors.As(err, &size):
-		return nil, phases.CodeUsage.Fault("cannot read "+Name(name), size, size.Fix()...)
+		return nil, faults.CodeUsage.Fault("cannot read "+Name(name), size, size.Fix()...)
 	case err != nil && name != "-":
-		return nil, phases.CodeUsage.Fault("cannot read "+name, err,
+		return nil, faults.CodeUsage.Fault("cannot read "+name, err,
 			"check that the file exists on this node: ls -l "+name)
 	}
 	return data, err

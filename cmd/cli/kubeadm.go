@@ -16,7 +16,7 @@ import (
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // Programs that run kubeadm read some of its output. Called as kubeadm, hactl prints
@@ -29,14 +29,14 @@ const (
 // kubeadmCode returns kubeadm's exit code for an error: 2 for preflight checks, 3 for
 // a configuration that is not valid, else 1 (util/error.go). An interrupted kubeadm
 // has the code that a shell reports.
-func kubeadmCode(err error, code phases.Code) phases.Code {
+func kubeadmCode(err error, code faults.Code) faults.Code {
 	var invalid *config.InvalidError
 	switch {
-	case code == phases.CodePreflight:
+	case code == faults.CodePreflight:
 		return 2
-	case code == phases.CodeUsage && errors.As(err, &invalid):
+	case code == faults.CodeUsage && errors.As(err, &invalid):
 		return 3
-	case code == phases.CodeInterrupted:
+	case code == faults.CodeInterrupted:
 		return code
 	}
 	return 1
@@ -130,7 +130,7 @@ func ChangeRoot(dir string) error {
 		err = unix.Chdir("/")
 	}
 	if err != nil {
-		return phases.CodeUsage.Fault("cannot use "+dir+" as the root of all paths (--rootfs)", err,
+		return faults.CodeUsage.Fault("cannot use "+dir+" as the root of all paths (--rootfs)", err,
 			"run as root, and name the directory where the file system of the host is mounted")
 	}
 	return nil

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // ObjectsHelp is the part of the help that the commands which get objects out of a snapshot share.
@@ -31,7 +31,7 @@ func (h *Program) PrintsObjects(c *cobra.Command) {
 			}
 		}
 		if err := h.makeOutputPrivate(); err != nil {
-			return phases.CodeUnsafe.Fault("standard output goes to a file that other users may read, and would get Secrets", err,
+			return faults.CodeUnsafe.Fault("standard output goes to a file that other users may read, and would get Secrets", err,
 				"write to a file of your own, or into a pipe")
 		}
 		return nil

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
 )
 
 // passphraseFile reads a passphrase: the whole file except line breaks at its

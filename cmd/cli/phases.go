@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // newPhaseList is `… phase list`.
-func newPhaseList[S any](h *Program, useCase string, list []phases.Phase[S]) *cobra.Command {
+func newPhaseList[S any](h *Program, useCase string, list []workflow.Phase[S]) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List the phases with their inputs and outputs",
@@ -40,9 +40,9 @@ type phaseEntry struct {
 }
 
 // TreeOf returns the names and titles of phases, for JSON.
-func TreeOf[S any](list []phases.Phase[S]) PhaseTree {
+func TreeOf[S any](list []workflow.Phase[S]) PhaseTree {
 	var t PhaseTree
-	phases.Walk(list, func(path string, p *phases.Phase[S]) {
+	workflow.Walk(list, func(path string, p *workflow.Phase[S]) {
 		if !p.Hidden {
 			t.Phases = append(t.Phases, phaseEntry{Path: path, Title: p.Title, Aliases: p.Aliases, Reads: p.Reads, Writes: p.Writes})
 		}
@@ -74,11 +74,11 @@ func (t PhaseTree) Text(w io.Writer) error {
 // sub-phases has a further command "all". Each takes the arguments of the use
 // case. Common are the flags that all phases take; register
 // adds all flags of the use case, and run runs it with one phase only.
-func NewPhases[S any](h *Program, useCase string, takes Positional, list []phases.Phase[S], common []string, register func(*pflag.FlagSet), run func(h *Program, only ...string) Use) *cobra.Command {
+func NewPhases[S any](h *Program, useCase string, takes Positional, list []workflow.Phase[S], common []string, register func(*pflag.FlagSet), run func(h *Program, only ...string) Use) *cobra.Command {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	register(flags)
-	var add func(parent *cobra.Command, list []phases.Phase[S], path string, above []string)
-	add = func(parent *cobra.Command, list []phases.Phase[S], path string, above []string) {
+	var add func(parent *cobra.Command, list []workflow.Phase[S], path string, above []string)
+	add = func(parent *cobra.Command, list []workflow.Phase[S], path string, above []string) {
 		for _, p := range list {
 			sub := strings.TrimPrefix(path+"/"+p.Name, "/")
 			c := &cobra.Command{Use: p.Name + takes.Usage, Short: p.Title, Args: takes.Check, RunE: h.Runs(run(h, sub))}
@@ -86,7 +86,7 @@ func NewPhases[S any](h *Program, useCase string, takes Positional, list []phase
 			own(c, flagsOf(p, above, common))
 			example := "  hactl " + useCase + " phase " + strings.ReplaceAll(sub, "/", " ")
 			c.Example = example + takes.Example + switchOf(c, sub)
-			if slices.ContainsFunc(p.Phases, func(q phases.Phase[S]) bool { return !q.Hidden }) {
+			if slices.ContainsFunc(p.Phases, func(q workflow.Phase[S]) bool { return !q.Hidden }) {
 				c.Use, c.Short = "all"+takes.Usage, "Run all phases of "+p.Name
 				c.Example = example + " all" + takes.Example
 				c = Group(p.Name, p.Title, c)
@@ -112,7 +112,7 @@ func switchOf(c *cobra.Command, phase string) string {
 
 // flagsOf returns the flags of a phase and of its sub-phases. Above are the flags
 // of the group that the phase is in.
-func flagsOf[S any](p phases.Phase[S], above, common []string) []string {
+func flagsOf[S any](p workflow.Phase[S], above, common []string) []string {
 	above = either(p.Flags, above)
 	list := slices.Concat(common, above)
 	if p.Patches {
@@ -133,9 +133,9 @@ func either(a, b []string) []string {
 }
 
 // PhaseList returns the phases as lines of a help text.
-func PhaseList[S any](list []phases.Phase[S]) string {
+func PhaseList[S any](list []workflow.Phase[S]) string {
 	var b strings.Builder
-	phases.Walk(list, func(path string, p *phases.Phase[S]) {
+	workflow.Walk(list, func(path string, p *workflow.Phase[S]) {
 		if !p.Hidden {
 			depth := strings.Count(path, "/")
 			b.WriteString(strings.Repeat("  ", depth+1) + p.Name + strings.Repeat(" ", max(2, 31-2*depth-len(p.Name))) + p.Title + "\n")

@@ -13,7 +13,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 var (
@@ -84,7 +84,7 @@ func (h *Program) pointToCluster(c *cobra.Command, x app.Explanation) []string {
 		return nil
 	}
 	file, _ := c.Flags().GetString("config")
-	if _, err := os.Stat(cmp.Or(file, ClusterFile)); err != nil || x.Code != phases.CodeUsage {
+	if _, err := os.Stat(cmp.Or(file, ClusterFile)); err != nil || x.Code != faults.CodeUsage {
 		return nil
 	}
 	if _, err := h.App.Host.Stat(c.Context(), config.KubernetesDir+"/kubelet.conf"); !errors.Is(err, fs.ErrNotExist) {

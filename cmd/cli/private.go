@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // Credential is a Single whose value gives access to a cluster.
@@ -27,7 +27,7 @@ func (h *Program) protect(result render.Result) error {
 		return nil
 	}
 	if err := h.makeOutputPrivate(); err != nil {
-		return phases.CodeUnsafe.Fault("the result has a credential and is not printed, because other users may read the output file", err,
+		return faults.CodeUnsafe.Fault("the result has a credential and is not printed, because other users may read the output file", err,
 			"what the command did is done; run it again into a file of your own, or into a pipe")
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/bootstrap/token"
 )
 
 func TestACredentialMakesItsFilePrivate(t *testing.T) {

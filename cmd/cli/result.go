@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // Single is a result with one named value. As text it is only the value, as JSON an object.
@@ -36,18 +36,18 @@ func Warn(r render.Renderer, warnings ...string) {
 }
 
 // ConfigWarning returns the event of a warning about a configuration file.
-func ConfigWarning(reason string) phases.Event {
-	return phases.Event{Phase: "config", Kind: phases.Warning, At: time.Now(), Reason: reason}
+func ConfigWarning(reason string) workflow.Event {
+	return workflow.Event{Phase: "config", Kind: workflow.Warning, At: time.Now(), Reason: reason}
 }
 
 // Lines shows each event immediately, on a line of its own, as logs need it. The
 // log adds the time.
-func Lines(c *cobra.Command, h *Program, r render.Renderer) func(phases.Event) {
+func Lines(c *cobra.Command, h *Program, r render.Renderer) func(workflow.Event) {
 	if OutputFormat(c) == render.JSON {
 		return r.Event
 	}
-	return func(e phases.Event) {
-		if e.Kind == phases.Warning {
+	return func(e workflow.Event) {
+		if e.Kind == workflow.Warning {
 			fmt.Fprint(h.Err, "warning: ")
 		}
 		fmt.Fprintln(h.Err, e.Reason)

@@ -16,8 +16,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // Streams are where a command reads and prints.
@@ -92,7 +91,7 @@ func (h *Program) Explain(err error) app.Explanation {
 }
 
 // ShownError is the exit code of an error or a result that was already shown.
-type ShownError struct{ Code phases.Code }
+type ShownError struct{ Code faults.Code }
 
 func (e *ShownError) Error() string { return "already shown" }
 
@@ -111,7 +110,7 @@ func (h *Program) Renderer(c *cobra.Command, format string) (render.Renderer, er
 
 // Usage returns the fault of a wrong command line.
 func Usage(what string, fixes ...string) error {
-	return &phases.Fault{What: what, Fixes: nodeinfo.Words(fixes...), Exit: phases.CodeUsage}
+	return &faults.Fault{What: what, Fixes: faults.Words(fixes...), Exit: faults.CodeUsage}
 }
 
 // Use makes the input of a use case and runs it.
@@ -135,7 +134,7 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 		}
 		if err != nil {
 			x := h.withUnfinished(c, h.Explain(err), began)
-			x.Fix = nodeinfo.Words(h.pointToCluster(c, x)...).With(x.Fix...)
+			x.Fix = faults.Words(h.pointToCluster(c, x)...).With(x.Fix...)
 			r.Error(x)
 			return &ShownError{Code: x.Code}
 		}
@@ -143,10 +142,10 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 			result = AsKubeadm(c, result)
 		}
 		if err := r.Result(result); err != nil {
-			return phases.CodeFailed.Fault("cannot write the result to standard output", err,
+			return faults.CodeFailed.Fault("cannot write the result to standard output", err,
 				"check what reads the output; what the command did is done")
 		}
-		if coded, ok := result.(interface{ Code() phases.Code }); ok && coded.Code() != 0 {
+		if coded, ok := result.(interface{ Code() faults.Code }); ok && coded.Code() != 0 {
 			return &ShownError{Code: coded.Code()}
 		}
 		return nil

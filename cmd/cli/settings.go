@@ -15,9 +15,8 @@ import (
 	"github.com/spf13/viper"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // SettingsFile has the defaults of flags.
@@ -55,7 +54,7 @@ func takesSetting(v *viper.Viper, f *pflag.Flag) bool {
 func applySetting(c *cobra.Command, v *viper.Viper, f *pflag.Flag, file string) error {
 	source := Source(f.Name, file)
 	if err := c.Flags().Set(f.Name, Setting(v, f)); err != nil {
-		return phases.CodeUsage.Fault("the setting of --"+f.Name+" is not valid", err, "correct "+source)
+		return faults.CodeUsage.Fault("the setting of --"+f.Name+" is not valid", err, "correct "+source)
 	}
 	return c.Flags().SetAnnotation(f.Name, SettingSource, []string{source})
 }
@@ -96,9 +95,9 @@ func loadSettings(file string) (*viper.Viper, error) {
 		err = v.ReadConfig(bytes.NewReader(data))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return v, &phases.Fault{
+		return v, &faults.Fault{
 			What: file + " cannot be read", Why: err,
-			Fixes: nodeinfo.Words("write lines such as: node-name: cp-1"), Exit: phases.CodeUsage,
+			Fixes: faults.Words("write lines such as: node-name: cp-1"), Exit: faults.CodeUsage,
 		}
 	}
 	return v, nil

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
 )
 
 // SourceFlags say where the software of a machine comes from.

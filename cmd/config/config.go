@@ -12,7 +12,7 @@ import (
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // New returns the commands about configuration files.

@@ -14,7 +14,7 @@ import (
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // judge adds the warnings of the commands that would use the file to its own. It returns
@@ -65,7 +65,7 @@ func skipProblems(docs *kubeadm.Documents) (list []config.Problem) {
 	return list
 }
 
-func unskippable[S any](field string, names []string, all []phases.Phase[S]) (list []config.Problem) {
+func unskippable[S any](field string, names []string, all []workflow.Phase[S]) (list []config.Problem) {
 	for i, name := range names {
 		if _, err := app.Options(all, nil, []string{name}, nil, nil); err != nil {
 			x := app.Explain(err)

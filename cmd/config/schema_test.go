@@ -3,8 +3,8 @@ package config
 import (
 	"testing"
 
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/internal/schematest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/testing/schematest"
 )
 
 // The results whose types are private. Package cmd has the list of all results.

@@ -12,7 +12,7 @@ import (
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // New returns the commands about etcd.
@@ -56,7 +56,7 @@ func (f *etcdHostFlags) input() (etcd.HostInput, error) {
 }
 
 // etcdHostRun is etcd.Init or etcd.Join.
-type etcdHostRun func(context.Context, *app.App, etcd.HostInput, func(string), func(phases.Event)) (*etcd.HostResult, error)
+type etcdHostRun func(context.Context, *app.App, etcd.HostInput, func(string), func(workflow.Event)) (*etcd.HostResult, error)
 
 // runs returns the function that runs a use case, or only the given phase.
 func (f *etcdHostFlags) runs(do etcdHostRun) func(h *cli.Program, only ...string) cli.Use {

@@ -10,10 +10,10 @@ import (
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config/kubeadm"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
-type moveStep func(context.Context, *app.App, etcd.MoveInput, func(string), func(phases.Event)) (*etcd.MoveResult, error)
+type moveStep func(context.Context, *app.App, etcd.MoveInput, func(string), func(workflow.Event)) (*etcd.MoveResult, error)
 
 func newMove(h *cli.Program) *cobra.Command {
 	var in etcd.MoveInput

@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // upkeepFlags are those of the commands that maintain an etcd cluster.
@@ -20,7 +20,7 @@ type upkeepFlags struct {
 }
 
 // etcdUse is a use case of package etcd that maintains an etcd cluster.
-type etcdUse[R render.Result] func(context.Context, *app.App, etcd.UpkeepInput, func(string), func(phases.Event)) (R, error)
+type etcdUse[R render.Result] func(context.Context, *app.App, etcd.UpkeepInput, func(string), func(workflow.Event)) (R, error)
 
 // newUpkeep completes a command that maintains an etcd cluster. An argument names a member.
 func newUpkeep[R render.Result](h *cli.Program, c *cobra.Command, do etcdUse[R]) (*cobra.Command, *upkeepFlags) {

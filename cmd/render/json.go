@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // jsonLines writes one JSON object a line: {"type":"event",…} for each
@@ -25,15 +25,15 @@ type resultLine struct {
 }
 
 type errorLine struct {
-	Type    string            `json:"type"`
-	What    string            `json:"what"`
-	Phase   string            `json:"phase,omitempty"`
-	Why     string            `json:"why,omitempty"`
-	Fix     []string          `json:"fix,omitempty"`
-	Code    phases.Code       `json:"code"`
-	Reason  string            `json:"reason,omitempty"`
-	Actions []nodeinfo.Action `json:"actions,omitempty"`
-	Version int               `json:"schemaVersion"`
+	Type    string          `json:"type"`
+	What    string          `json:"what"`
+	Phase   string          `json:"phase,omitempty"`
+	Why     string          `json:"why,omitempty"`
+	Fix     []string        `json:"fix,omitempty"`
+	Code    faults.Code     `json:"code"`
+	Reason  string          `json:"reason,omitempty"`
+	Actions []faults.Action `json:"actions,omitempty"`
+	Version int             `json:"schemaVersion"`
 }
 
 type eventLine struct {
@@ -54,10 +54,10 @@ func (*jsonLines) Title(string) {}
 
 func (*jsonLines) Ask(string) {}
 
-func (j *jsonLines) Event(e phases.Event) { WriteHostEvent(j.out, "", "", e) }
+func (j *jsonLines) Event(e workflow.Event) { WriteHostEvent(j.out, "", "", e) }
 
 // WriteHostEvent writes the JSON line of an event within a step on another host.
-func WriteHostEvent(out io.Writer, host, step string, e phases.Event) {
+func WriteHostEvent(out io.Writer, host, step string, e workflow.Event) {
 	line := eventLine{
 		Host: host, Step: step,
 		Type: "event", Time: e.At.UTC(), Phase: e.Phase, Kind: string(e.Kind),

@@ -9,8 +9,8 @@ import (
 	"k8s.io/client-go/util/jsonpath"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // kubeadmJSON is the format JSON of the commands for which kubeadm has it: the
@@ -76,7 +76,7 @@ func templateWriter(format string) (func(w io.Writer, object any, first bool) er
 	if kind == "jsonpath-file" || kind == "go-template-file" || kind == "templatefile" {
 		data, err := textfile.Read(template)
 		if err != nil {
-			return nil, phases.CodeUsage.Fault("cannot read the template of --output", err, "check that the file exists on this node: ls -l "+template)
+			return nil, faults.CodeUsage.Fault("cannot read the template of --output", err, "check that the file exists on this node: ls -l "+template)
 		}
 		template, kind = string(data), strings.TrimSuffix(strings.TrimSuffix(kind, "file"), "-")
 	}
@@ -90,11 +90,11 @@ func templateWriter(format string) (func(w io.Writer, object any, first bool) er
 	case "go-template", "template":
 		fill, err = parseGoTemplate(template)
 	default:
-		return nil, phases.CodeUsage.Fault("\""+format+"\" is not an output format", nil,
+		return nil, faults.CodeUsage.Fault("\""+format+"\" is not an output format", nil,
 			"use text, json, yaml, jsonpath=TEMPLATE or go-template=TEMPLATE")
 	}
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("the template of --output is not valid", err, "check it; quote it for the shell: -o "+kind+"='{.field}'")
+		return nil, faults.CodeUsage.Fault("the template of --output is not valid", err, "check it; quote it for the shell: -o "+kind+"='{.field}'")
 	}
 	return func(w io.Writer, object any, _ bool) error {
 		data, err := generic(object)

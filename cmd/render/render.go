@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // Renderer shows one run.
@@ -15,7 +15,7 @@ type Renderer interface {
 	// Title is shown first.
 	Title(text string)
 	// Event is called for every event, one at a time.
-	Event(phases.Event)
+	Event(workflow.Event)
 	// Ask shows a question before its answer is read. It shows nothing if the
 	// output is for programs.
 	Ask(question string)

@@ -10,9 +10,9 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 type result struct {
@@ -27,67 +27,67 @@ func (r result) Text(w io.Writer) error {
 // recorder makes events as the engine does.
 type recorder struct {
 	now    time.Time
-	events []phases.Event
+	events []workflow.Event
 }
 
-func (r *recorder) at(e phases.Event, after time.Duration) {
+func (r *recorder) at(e workflow.Event, after time.Duration) {
 	r.now = r.now.Add(after)
 	e.At = r.now
 	r.events = append(r.events, e)
 }
 
 // fresh is a run in which most things are new.
-func fresh() []phases.Event {
+func fresh() []workflow.Event {
 	const ms = time.Millisecond
 	r := &recorder{now: time.Date(2026, 11, 21, 4, 0, 0, 0, time.UTC)}
-	type E = phases.Event
-	r.at(E{Phase: "config", Kind: phases.Warning, Reason: "stable-1 could not be looked up: using v1.37.1"}, 0)
-	r.at(E{Phase: "preflight", Title: "check the machine", Kind: phases.Started}, 0)
-	r.at(E{Phase: "preflight", Title: "check the machine", Kind: phases.Progress, Reason: "pulling 7 images", Elapsed: 400 * ms}, 400*ms)
-	r.at(E{Phase: "preflight", Title: "check the machine", Kind: phases.Progress, Reason: "pulled one (1 of 7)", Elapsed: 500 * ms}, 100*ms)
-	r.at(E{Phase: "preflight", Title: "check the machine", Kind: phases.Progress, Reason: "pulled another with a name that is longer than the terminal is wide (7 of 7)", Elapsed: 3 * time.Second}, 2500*ms)
-	r.at(E{Phase: "preflight", Title: "check the machine", Kind: phases.Warning, Reason: "Firewalld: firewalld is active:\nopen port 6443", Elapsed: 3 * time.Second}, 0)
-	r.at(E{Phase: "preflight", Title: "check the machine", Kind: phases.Finished, Elapsed: 3100 * ms}, 100*ms)
-	r.at(E{Phase: "certs", Title: "make the certificates", Group: true, Kind: phases.Started}, 0)
+	type E = workflow.Event
+	r.at(E{Phase: "config", Kind: workflow.Warning, Reason: "stable-1 could not be looked up: using v1.37.1"}, 0)
+	r.at(E{Phase: "preflight", Title: "check the machine", Kind: workflow.Started}, 0)
+	r.at(E{Phase: "preflight", Title: "check the machine", Kind: workflow.Progress, Reason: "pulling 7 images", Elapsed: 400 * ms}, 400*ms)
+	r.at(E{Phase: "preflight", Title: "check the machine", Kind: workflow.Progress, Reason: "pulled one (1 of 7)", Elapsed: 500 * ms}, 100*ms)
+	r.at(E{Phase: "preflight", Title: "check the machine", Kind: workflow.Progress, Reason: "pulled another with a name that is longer than the terminal is wide (7 of 7)", Elapsed: 3 * time.Second}, 2500*ms)
+	r.at(E{Phase: "preflight", Title: "check the machine", Kind: workflow.Warning, Reason: "Firewalld: firewalld is active:\nopen port 6443", Elapsed: 3 * time.Second}, 0)
+	r.at(E{Phase: "preflight", Title: "check the machine", Kind: workflow.Finished, Elapsed: 3100 * ms}, 100*ms)
+	r.at(E{Phase: "certs", Title: "make the certificates", Group: true, Kind: workflow.Started}, 0)
 	for _, sub := range []struct {
 		name string
-		kind phases.Kind
-	}{{"ca", phases.Unchanged}, {"apiserver", phases.Finished}, {"etcd-ca", phases.Skipped}, {"sa", phases.Finished}} {
-		e := E{Phase: "certs/" + sub.name, Title: "make " + sub.name, Depth: 1, Kind: phases.Started}
-		if sub.kind != phases.Skipped {
+		kind workflow.Kind
+	}{{"ca", workflow.Unchanged}, {"apiserver", workflow.Finished}, {"etcd-ca", workflow.Skipped}, {"sa", workflow.Finished}} {
+		e := E{Phase: "certs/" + sub.name, Title: "make " + sub.name, Depth: 1, Kind: workflow.Started}
+		if sub.kind != workflow.Skipped {
 			r.at(e, 0)
 		}
 		e.Kind, e.Elapsed = sub.kind, 20*ms
-		if sub.kind == phases.Skipped {
+		if sub.kind == workflow.Skipped {
 			e.Reason = "etcd is external"
 		}
 		r.at(e, 20*ms)
 	}
-	r.at(E{Phase: "certs", Title: "make the certificates", Group: true, Kind: phases.Finished, Elapsed: 80 * ms}, 0)
-	r.at(E{Phase: "kubeconfig", Title: "make the kubeconfig files", Group: true, Kind: phases.Started}, 0)
-	r.at(E{Phase: "kubeconfig/admin", Depth: 1, Kind: phases.Started}, 0)
-	r.at(E{Phase: "kubeconfig/admin", Depth: 1, Kind: phases.Unchanged, Elapsed: ms}, ms)
-	r.at(E{Phase: "kubeconfig", Title: "make the kubeconfig files", Group: true, Kind: phases.Unchanged, Elapsed: ms}, 0)
-	r.at(E{Phase: "etcd", Group: true, Kind: phases.Skipped, Reason: "etcd is external"}, 0)
-	r.at(E{Phase: "kubelet-start", Title: "start the kubelet", Kind: phases.Started}, 0)
-	r.at(E{Phase: "kubelet-start", Title: "start the kubelet", Kind: phases.Unchanged, Elapsed: ms}, ms)
-	r.at(E{Phase: "upload-certs", Kind: phases.Skipped, Reason: "--skip-phases"}, 0)
+	r.at(E{Phase: "certs", Title: "make the certificates", Group: true, Kind: workflow.Finished, Elapsed: 80 * ms}, 0)
+	r.at(E{Phase: "kubeconfig", Title: "make the kubeconfig files", Group: true, Kind: workflow.Started}, 0)
+	r.at(E{Phase: "kubeconfig/admin", Depth: 1, Kind: workflow.Started}, 0)
+	r.at(E{Phase: "kubeconfig/admin", Depth: 1, Kind: workflow.Unchanged, Elapsed: ms}, ms)
+	r.at(E{Phase: "kubeconfig", Title: "make the kubeconfig files", Group: true, Kind: workflow.Unchanged, Elapsed: ms}, 0)
+	r.at(E{Phase: "etcd", Group: true, Kind: workflow.Skipped, Reason: "etcd is external"}, 0)
+	r.at(E{Phase: "kubelet-start", Title: "start the kubelet", Kind: workflow.Started}, 0)
+	r.at(E{Phase: "kubelet-start", Title: "start the kubelet", Kind: workflow.Unchanged, Elapsed: ms}, ms)
+	r.at(E{Phase: "upload-certs", Kind: workflow.Skipped, Reason: "--skip-phases"}, 0)
 	return r.events
 }
 
 // broken goes on until the control plane does not come up; what was made for
 // others to see is taken back.
-func broken() []phases.Event {
+func broken() []workflow.Event {
 	err := errors.New("kube-apiserver does not stay up")
 	r := &recorder{now: fresh()[len(fresh())-1].At}
-	type E = phases.Event
-	r.at(E{Phase: "control-plane", Title: "static pods", Group: true, Kind: phases.Started}, 0)
-	r.at(E{Phase: "control-plane/apiserver", Title: "manifest", Depth: 1, Kind: phases.Started}, 0)
-	r.at(E{Phase: "control-plane/apiserver", Title: "manifest", Depth: 1, Kind: phases.Finished, Elapsed: time.Second}, time.Second)
-	r.at(E{Phase: "control-plane/wait", Title: "is healthy", Depth: 1, Kind: phases.Started}, 0)
-	r.at(E{Phase: "control-plane/wait", Title: "is healthy", Depth: 1, Kind: phases.Failed, Err: err, Elapsed: 4 * time.Second}, 4*time.Second)
-	r.at(E{Phase: "control-plane", Title: "static pods", Group: true, Kind: phases.Failed, Err: err, Elapsed: 5 * time.Second}, 0)
-	r.at(E{Phase: "control-plane/apiserver", Title: "manifest", Depth: 1, Kind: phases.Undone, Elapsed: 5 * time.Second}, 0)
+	type E = workflow.Event
+	r.at(E{Phase: "control-plane", Title: "static pods", Group: true, Kind: workflow.Started}, 0)
+	r.at(E{Phase: "control-plane/apiserver", Title: "manifest", Depth: 1, Kind: workflow.Started}, 0)
+	r.at(E{Phase: "control-plane/apiserver", Title: "manifest", Depth: 1, Kind: workflow.Finished, Elapsed: time.Second}, time.Second)
+	r.at(E{Phase: "control-plane/wait", Title: "is healthy", Depth: 1, Kind: workflow.Started}, 0)
+	r.at(E{Phase: "control-plane/wait", Title: "is healthy", Depth: 1, Kind: workflow.Failed, Err: err, Elapsed: 4 * time.Second}, 4*time.Second)
+	r.at(E{Phase: "control-plane", Title: "static pods", Group: true, Kind: workflow.Failed, Err: err, Elapsed: 5 * time.Second}, 0)
+	r.at(E{Phase: "control-plane/apiserver", Title: "manifest", Depth: 1, Kind: workflow.Undone, Elapsed: 5 * time.Second}, 0)
 	return append(fresh(), r.events...)
 }
 
@@ -95,14 +95,14 @@ func TestRenderers(t *testing.T) {
 	explanation := app.Explanation{
 		What: "kube-apiserver does not stay up", Phase: "control-plane/wait",
 		Why:  "kube-apiserver ended 3 times; its last lines:\n  bind: address already in use",
-		Fix:  nodeinfo.Words("free the port: ss -ltnp", "then run the same command again"),
-		Code: phases.CodeFailed,
+		Fix:  faults.Words("free the port: ss -ltnp", "then run the same command again"),
+		Code: faults.CodeFailed,
 	}
 	cases := map[string]struct {
 		reason string
 		format string
 		width  int
-		events []phases.Event
+		events []workflow.Event
 		fails  bool
 		golden string
 	}{
@@ -166,8 +166,8 @@ func TestUnknownFormat(t *testing.T) {
 		if (err == nil) != known || (r != nil) != known {
 			t.Errorf("New(%q) = %v, %v, want a renderer: %v", format, r, err, known)
 		}
-		if err != nil && app.Explain(err).Code != phases.CodeUsage {
-			t.Errorf("%q: exit code %d, want %d", format, app.Explain(err).Code, phases.CodeUsage)
+		if err != nil && app.Explain(err).Code != faults.CodeUsage {
+			t.Errorf("%q: exit code %d, want %d", format, app.Explain(err).Code, faults.CodeUsage)
 		}
 	}
 }

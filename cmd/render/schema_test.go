@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/internal/schematest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/testing/schematest"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 type emptyResult struct{}
@@ -31,7 +31,7 @@ func TestSchemaOfLines(t *testing.T) {
 
 	var out bytes.Buffer
 	j := &jsonLines{&out}
-	j.Event(phases.Event{Kind: phases.Failed, Err: errors.New("failed")})
+	j.Event(workflow.Event{Kind: workflow.Failed, Err: errors.New("failed")})
 	j.Error(app.Explanation{What: "failed"})
 	if err := j.Result(emptyResult{}); err != nil {
 		t.Fatal(err)

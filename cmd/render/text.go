@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // quiet is the shortest time between two progress lines if the output is not a
@@ -56,20 +56,20 @@ func (t *text) Title(title string) {
 	fmt.Fprintln(t.lines, continued(title, indentation))
 }
 
-func (t *text) Event(e phases.Event) {
+func (t *text) Event(e workflow.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch e.Kind {
-	case phases.Started:
+	case workflow.Started:
 		if e.Depth == 0 {
 			t.made, t.unchanged = 0, 0
 		}
 		t.show(e, e.Title)
-	case phases.Progress:
+	case workflow.Progress:
 		t.progress(e)
-	case phases.Warning:
+	case workflow.Warning:
 		t.warnings = append(t.warnings, e.Phase+": "+e.Reason)
-	case phases.Undone:
+	case workflow.Undone:
 		t.line(e, "rolled back")
 	default:
 		t.end(e)
@@ -85,18 +85,18 @@ func (t *text) Ask(question string) {
 }
 
 // end counts a sub-phase or writes the line of a phase.
-func (t *text) end(e phases.Event) {
+func (t *text) end(e workflow.Event) {
 	switch {
-	case e.Depth > 0 && e.Kind == phases.Unchanged && !e.Group:
+	case e.Depth > 0 && e.Kind == workflow.Unchanged && !e.Group:
 		t.unchanged++
-	case e.Depth > 0 && e.Kind == phases.Finished && !e.Group:
+	case e.Depth > 0 && e.Kind == workflow.Finished && !e.Group:
 		t.made++
 	case e.Depth > 0:
-	case e.Kind == phases.Skipped:
+	case e.Kind == workflow.Skipped:
 		t.line(e, "skipped    "+e.Reason)
-	case e.Kind == phases.Failed:
+	case e.Kind == workflow.Failed:
 		t.line(e, "failed     "+seconds(e.Elapsed))
-	case e.Kind == phases.Unchanged:
+	case e.Kind == workflow.Unchanged:
 		t.line(e, "unchanged  "+seconds(e.Elapsed))
 	case e.Group && t.unchanged > 0:
 		t.line(e, fmt.Sprintf("done       %s  %d made, %d unchanged", seconds(e.Elapsed), t.made, t.unchanged))
@@ -105,7 +105,7 @@ func (t *text) end(e phases.Event) {
 	}
 }
 
-func (t *text) progress(e phases.Event) {
+func (t *text) progress(e workflow.Event) {
 	if t.terminal() > 0 {
 		t.show(e, e.Reason)
 		return
@@ -119,7 +119,7 @@ func (t *text) progress(e phases.Event) {
 
 // show updates the live line with what the phase does and for how long. A clock
 // updates the time while nothing else happens.
-func (t *text) show(e phases.Event, what string) {
+func (t *text) show(e workflow.Event, what string) {
 	if t.terminal() == 0 {
 		return
 	}
@@ -161,7 +161,7 @@ func (t *text) draw() {
 }
 
 // line writes a line that stays.
-func (t *text) line(e phases.Event, what string) {
+func (t *text) line(e workflow.Event, what string) {
 	t.clear()
 	form := "  %-20s %s\n"
 	if t.kubeadm {

@@ -10,7 +10,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 func TestVisible(t *testing.T) {
@@ -59,10 +60,10 @@ func TestTextOfStrangers(t *testing.T) {
 			}
 			failed := fmt.Errorf("waiting: %s", hostile)
 			r.Title("join " + hostile)
-			for _, kind := range []phases.Kind{phases.Started, phases.Progress, phases.Warning, phases.Skipped, phases.Failed} {
-				r.Event(phases.Event{Phase: "discovery", Title: hostile, Kind: kind, Reason: hostile, Err: failed})
+			for _, kind := range []workflow.Kind{workflow.Started, workflow.Progress, workflow.Warning, workflow.Skipped, workflow.Failed} {
+				r.Event(workflow.Event{Phase: "discovery", Title: hostile, Kind: kind, Reason: hostile, Err: failed})
 			}
-			r.Error(app.Explain(phases.CodeFailed.Fault(hostile, failed, "look at it")))
+			r.Error(app.Explain(faults.CodeFailed.Fault(hostile, failed, "look at it")))
 			r.Error(app.Explain(errors.New(hostile)))
 			// The live line is written over with these, on a terminal only.
 			shown := strings.ReplaceAll(err.String(), "\r\x1b[K", "")
@@ -110,9 +111,9 @@ func TestKubeadmText(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Title("init of cp-1")
-	r.Event(phases.Event{Phase: "certs/ca", Depth: 1, Kind: phases.Finished})
-	r.Event(phases.Event{Phase: "certs", Kind: phases.Finished, Group: true})
-	r.Event(phases.Event{Phase: "preflight", Kind: phases.Warning, Reason: "run hactl reset"})
+	r.Event(workflow.Event{Phase: "certs/ca", Depth: 1, Kind: workflow.Finished})
+	r.Event(workflow.Event{Phase: "certs", Kind: workflow.Finished, Group: true})
+	r.Event(workflow.Event{Phase: "preflight", Kind: workflow.Warning, Reason: "run hactl reset"})
 	r.Error(app.Explain(errors.New("failed")))
 	if want := "[init] of cp-1\n[certs] done         0.0s\n"; out.String() != want {
 		t.Errorf("standard output %q, want %q", out.String(), want)
@@ -148,7 +149,7 @@ func TestTemplates(t *testing.T) {
 		}
 	}
 	for _, format := range []string{"jsonpath={", "go-template={{", "go-template={{unknown}}", "jsonpath-file=/nonexistent", "go-template-file=/dev/zero", "yamlpath=x"} {
-		if _, err := render.New(render.Options{Format: format}); app.Explain(err).Code != phases.CodeUsage {
+		if _, err := render.New(render.Options{Format: format}); app.Explain(err).Code != faults.CodeUsage {
 			t.Errorf("%s: %v, want a usage error", format, err)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 func TestWrap(t *testing.T) {

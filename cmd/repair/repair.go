@@ -10,8 +10,8 @@ import (
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 )
 
 // repairFlags are the flags of node repair.
@@ -91,7 +91,7 @@ func (f *repairFlags) confirm(ctx context.Context, c *cobra.Command, h *cli.Prog
 	r.Ask("Repair this? [y/N] ")
 	accepted, err := cli.Confirmed(ctx, h.Streams, needsYes)
 	if err == nil && !accepted {
-		return phases.CodeFailed.Fault("not confirmed; nothing was changed", nil)
+		return faults.CodeFailed.Fault("not confirmed; nothing was changed", nil)
 	}
 	return err
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/reset"
 	"github.com/hactl/hactl/cmd/cli"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // A reset warns of each document of its file that only init uses.
@@ -49,7 +49,7 @@ func TestConfirmed(t *testing.T) {
 		reason string
 		in     io.Reader
 		want   bool
-		code   phases.Code // zero for no error
+		code   faults.Code // zero for no error
 	}{
 		"Yes":        {reason: "the whole word", in: strings.NewReader("Yes\n"), want: true},
 		"Y":          {reason: "kubeadm's own answer", in: strings.NewReader("y\n"), want: true},
@@ -57,8 +57,8 @@ func TestConfirmed(t *testing.T) {
 		"No":         {reason: "a no", in: strings.NewReader("n\n")},
 		"Enter":      {reason: "only a yes is one", in: strings.NewReader("\n")},
 		"Other":      {reason: "only a yes is one", in: strings.NewReader("yesterday\n")},
-		"Nobody":     {reason: "nobody is there to answer", in: strings.NewReader(""), code: phases.CodeUsage},
-		"Broken":     {reason: "the answer cannot be read", in: io.MultiReader(strings.NewReader("y"), failing{broken}), code: phases.CodeFailed},
+		"Nobody":     {reason: "nobody is there to answer", in: strings.NewReader(""), code: faults.CodeUsage},
+		"Broken":     {reason: "the answer cannot be read", in: io.MultiReader(strings.NewReader("y"), failing{broken}), code: faults.CodeFailed},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

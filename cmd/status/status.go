@@ -9,7 +9,7 @@ import (
 	"github.com/hactl/hactl/app/status"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // New returns the command hactl status.
@@ -43,7 +43,7 @@ func New(h *cli.Program) *cobra.Command {
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			if timeout < time.Second || timeout > time.Hour {
-				return nil, phases.CodeUsage.Fault("--timeout must be between 1s and 1h, not "+timeout.String(), nil, "for example: hactl status --timeout 30s")
+				return nil, faults.CodeUsage.Fault("--timeout must be between 1s and 1h, not "+timeout.String(), nil, "for example: hactl status --timeout 30s")
 			}
 			s, err := status.Status(c.Context(), h.App, status.Input{
 				Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: !skipDiff, Diagnose: !skipDiff || objects, OnlyObjects: objects, Timeout: timeout,

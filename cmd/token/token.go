@@ -12,7 +12,7 @@ import (
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // New returns the commands about what other nodes join with.
@@ -87,7 +87,7 @@ func newDelete(h *cli.Program, f *cli.AccessFlags) *cobra.Command {
 		`),
 		ValidArgsFunction: cli.CompleteArguments(cli.AnyNumber, func(ctx context.Context) (map[string]string, error) {
 			ids := map[string]string{}
-			list, err := token.List(ctx, h.App, f.Access(), func(phases.Event) {})
+			list, err := token.List(ctx, h.App, f.Access(), func(workflow.Event) {})
 			if err == nil {
 				for _, t := range list.Tokens {
 					id, _, _ := strings.Cut(t.Token, ".")

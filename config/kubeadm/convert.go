@@ -15,7 +15,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/document"
 	"github.com/hactl/hactl/config/kubeadm/wire"
-	"github.com/hactl/hactl/internal/kubeletkeys"
+	"github.com/hactl/hactl/config/kubeletkeys"
 )
 
 func (r *reader) convertInit() *config.Init {

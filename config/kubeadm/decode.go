@@ -13,7 +13,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/document"
 	"github.com/hactl/hactl/config/kubeadm/wire"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
 )
 
 // Documents is the content of a file. Fields that the file does not set are not

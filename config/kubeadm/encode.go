@@ -12,8 +12,8 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/wire"
-	"github.com/hactl/hactl/internal/kubeletkeys"
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/kubeletkeys"
+	"github.com/hactl/hactl/config/release"
 )
 
 // EncodeCluster writes a ClusterConfiguration of v1beta4, byte for byte as kubeadm v1.37

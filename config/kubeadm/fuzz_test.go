@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/config/fuzztest"
+	"github.com/hactl/hactl/internal/testing/fuzztest"
 )
 
 // FuzzDecode feeds the decoder with anything. It never panics, says where

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 // beside is the golden file of a file of testdata.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/document"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
 )
 
 // Load decodes a file, sets defaults and validates it. It returns one *Error with

@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/e2e/machine"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 // exampleCluster returns a cluster in which everything takes slow times as long.

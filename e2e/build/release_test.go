@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	known "github.com/hactl/hactl/internal/release"
+	known "github.com/hactl/hactl/config/release"
 )
 
 func TestUpgradePath(t *testing.T) {

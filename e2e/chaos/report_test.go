@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/e2e/machine"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 func exampleRecord() record {

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/internal/port/wait"
 )
 
 // waitFor calls try until it succeeds, for at most the limit. The error contains

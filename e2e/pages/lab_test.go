@@ -19,8 +19,8 @@ var (
 // the lab. It relies on a file opening the pages whose sections it runs.
 func TestLabTestsFindTheirBlocks(t *testing.T) {
 	files, err := filepath.Glob("../*_test.go")
-	if err != nil {
-		t.Fatal(err)
+	if len(files) == 0 {
+		t.Fatalf("no file matches (%v)", err)
 	}
 	opened := 0
 	for _, file := range files {

@@ -87,8 +87,8 @@ func TestEachBlockIsRun(t *testing.T) {
 		t.Fatalf("no pages: %v", err)
 	}
 	sources, err := filepath.Glob("../*_test.go")
-	if err != nil {
-		t.Fatal(err)
+	if len(sources) == 0 {
+		t.Fatalf("no file matches (%v)", err)
 	}
 	for _, file := range files {
 		page, err := os.ReadFile(file)

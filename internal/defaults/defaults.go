@@ -2,7 +2,7 @@
 // for users.
 //
 // Decide says whether a default applies. Whoever then applies it may neither refuse nor fail a run because of it:
-// nodes use phases/shared/unasked for that, and plans their addDefault.
+// nodes use internal/defaults/unasked for that, and plans their addDefault.
 package defaults
 
 import "github.com/hactl/hactl/internal/nodeinfo"

@@ -1,5 +1,7 @@
 package nodeinfo
 
+import "github.com/hactl/hactl/internal/faults"
+
 // DNSCollision is a rule for CoreDNS that also selects the DNS pods of the nodes, and does not work with them.
 type DNSCollision struct {
 	// What names the rule, and Effect says what goes wrong.
@@ -13,6 +15,6 @@ type DNSCollision struct {
 func (c DNSCollision) String() string { return c.What + "; " + c.Effect }
 
 // Fix returns the command as an action.
-func (c DNSCollision) Fix() Action {
-	return AnyControlPlane.Run("narrow its selector, also in its manifest or chart", c.Command)
+func (c DNSCollision) Fix() faults.Action {
+	return faults.AnyControlPlane.Run("narrow its selector, also in its manifest or chart", c.Command)
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // IncomingDir is where hactl node repair finds the files that another host has supplied, each under
@@ -25,7 +27,7 @@ type Damage struct {
 	// Tried says what has become of the remedies that a repair has applied in vain.
 	Tried []string `json:"tried,omitempty"`
 	// Fix is what the user can do if no remedy helps.
-	Fix Fixes `json:"fix,omitempty"`
+	Fix faults.Fixes `json:"fix,omitempty"`
 	// Breaks names the units and static pods that do not work because of it, or has AnyPod.
 	Breaks []string `json:"breaks,omitempty"`
 	// Addon is coredns or kube-proxy for an object of that addon.
@@ -39,13 +41,13 @@ type Damage struct {
 // MarshalJSON derives the fields "fix" and "actions" from Fix.
 func (d Damage) MarshalJSON() ([]byte, error) {
 	type fields Damage
-	return EncodeFixes(fields(d), "fix", d.Fix)
+	return faults.EncodeFixes(fields(d), "fix", d.Fix)
 }
 
 // UnmarshalJSON is the reverse of MarshalJSON.
 func (d *Damage) UnmarshalJSON(data []byte) error {
 	type fields Damage
-	return DecodeFixes(data, (*fields)(d), &d.Fix)
+	return faults.DecodeFixes(data, (*fields)(d), &d.Fix)
 }
 
 // AnyPod stands for all pods of a host among what damage breaks.

@@ -5,6 +5,10 @@ package nodeinfo
 import (
 	"slices"
 	"time"
+
+	"github.com/hactl/hactl/config/ranges"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // Role is what a machine's files make it.
@@ -28,7 +32,7 @@ type Facts struct {
 	// Networks are the same addresses with their prefix lengths, such as 10.0.0.11/24.
 	Networks []string `json:"networks,omitempty"`
 	// Routes lacks the devices of a pod network or kube-proxy, and is empty once the machine has a role.
-	Routes []Route `json:"routes,omitempty"`
+	Routes []ranges.Route `json:"routes,omitempty"`
 	// Firewall is "firewalld" or "ufw" if one of them is on.
 	Firewall string `json:"firewall,omitempty"`
 	// Guard is zero on a host without hactl's flannel.
@@ -54,7 +58,7 @@ type Facts struct {
 	// Pending lists the operations that have begun on the machine, and have not ended.
 	Pending []Pending `json:"pending,omitempty"`
 	// Recovery is the content of RecoveryFile.
-	Recovery *Recovery `json:"recovery,omitempty"`
+	Recovery *history.Recovery `json:"recovery,omitempty"`
 	// Leaving is nil unless the machine's removal has begun, and its secrets are not deleted yet.
 	Leaving *Leaving `json:"leaving,omitempty"`
 	// Room is how many bytes of snapshots fit into the directory of --room.
@@ -154,7 +158,7 @@ type Pending struct {
 	// Unreadable says why the mark cannot be used, if it is empty, damaged or from a later release.
 	Unreadable string `json:"unreadable,omitempty"`
 	// Finish ends the operation. It has no command if the interrupted one must run again.
-	Finish Action `json:"finish"`
+	Finish faults.Action `json:"finish"`
 }
 
 // Resources decide whether a machine can become a node. What is not known is zero.
@@ -226,7 +230,7 @@ type Etcd struct {
 	// Recovering says that hactl recover was interrupted here.
 	Recovering bool `json:"recovering,omitempty"`
 	// History is nil on a machine that knows of no recovery.
-	History *History `json:"history,omitempty"`
+	History *history.History `json:"history,omitempty"`
 }
 
 // LoadBalancer describes the HAProxy or nginx that hactl has set up on a machine.

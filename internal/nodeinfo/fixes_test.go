@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestFixesHaveTwoFieldsInJSON(t *testing.T) {
 	given := Damage{Kind: KindDisk, Thing: `"fix"`, Condition: Full, Latent: true,
-		Fix: Words("make room").With(Here.Look("see", "df"), Say("wait").Then("a while"))}
+		Fix: faults.Words("make room").With(faults.Here.Look("see", "df"), faults.Say("wait").Then("a while"))}
 	const want = `{"kind":"disk","thing":"\"fix\"","condition":"full","fix":["make room","see: df","wait, a while"],` +
 		`"actions":[{"text":"see","command":"df","looks":true}],"latent":true}`
 	data, err := json.Marshal(given)
@@ -28,15 +30,15 @@ func TestFixesHaveTwoFieldsInJSON(t *testing.T) {
 func TestDecodedFixesGetTheirActions(t *testing.T) {
 	for _, c := range []struct {
 		reason, fields string
-		want           Fixes
+		want           faults.Fixes
 	}{
-		{reason: "a fix needs no action", fields: `"fix":["see: df"]`, want: Words("see: df")},
-		{reason: "an action of no fix is left out", fields: `"fix":["wait"],"actions":[{"command":"reboot"}]`, want: Words("wait")},
+		{reason: "a fix needs no action", fields: `"fix":["see: df"]`, want: faults.Words("see: df")},
+		{reason: "an action of no fix is left out", fields: `"fix":["wait"],"actions":[{"command":"reboot"}]`, want: faults.Words("wait")},
 		{reason: "actions alone are no fixes", fields: `"actions":[{"command":"reboot"}]`},
 		{
 			reason: "equal texts take their actions in order, whichever field comes first",
 			fields: `"actions":[{"command":"df"},{"command":"df","place":"operator"}],"fix":["df","df","df"]`,
-			want:   Fixes{Here.Run("", "df"), Operator.Run("", "df"), Say("df")},
+			want:   faults.Fixes{faults.Here.Run("", "df"), faults.Operator.Run("", "df"), faults.Say("df")},
 		},
 	} {
 		var got DownHost
@@ -50,10 +52,10 @@ func TestDecodedFixesGetTheirActions(t *testing.T) {
 }
 
 func TestRewordedFixKeepsItsCommand(t *testing.T) {
-	d := DownHost{Host: "a", Fix: Offer(Here.Run("old words", "a && b"))}
+	d := DownHost{Host: "a", Fix: faults.Offer(faults.Here.Run("old words", "a && b"))}
 	d.Fix[0].Text = "new words"
 	const want = `{"host":"a","fix":["new words: a && b"],"actions":[{"text":"new words","command":"a && b"}]}`
-	if data, err := encode(d); err != nil || string(data) != want {
+	if data, err := faults.encode(d); err != nil || string(data) != want {
 		t.Errorf("got %s, %v", data, err)
 	}
 }

@@ -1,5 +1,7 @@
 package nodeinfo
 
+import "github.com/hactl/hactl/internal/faults"
+
 // NodeDNS is the state of the DNS pods that fast failover gives each node.
 type NodeDNS struct {
 	// Installed says that their DaemonSet exists, and Preferred that the Service prefers them.
@@ -44,19 +46,19 @@ type DownHost struct {
 	// StayOff is the advice for a host that must not return with its data, "" for any other.
 	StayOff string `json:"stayOff,omitempty"`
 	// Fix says how to release the held pods.
-	Fix Fixes `json:"fix,omitempty"`
+	Fix faults.Fixes `json:"fix,omitempty"`
 }
 
 // MarshalJSON derives the fields "fix" and "actions" from Fix.
 func (d DownHost) MarshalJSON() ([]byte, error) {
 	type fields DownHost
-	return EncodeFixes(fields(d), "fix", d.Fix)
+	return faults.EncodeFixes(fields(d), "fix", d.Fix)
 }
 
 // UnmarshalJSON is the reverse of MarshalJSON.
 func (d *DownHost) UnmarshalJSON(data []byte) error {
 	type fields DownHost
-	return DecodeFixes(data, (*fields)(d), &d.Fix)
+	return faults.DecodeFixes(data, (*fields)(d), &d.Fix)
 }
 
 // UnreadyWorkload is a workload with pods, of which none is ready.

@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/hactl/hactl/internal/podparts"
+	"github.com/hactl/hactl/internal/addons/podparts"
 )
 
 // UpdateFile exists from the first change of hactl node update until its end.

@@ -1,5 +1,5 @@
 // Package ports has the small interfaces through which the packages of internal/ reach a machine. They lie below
-// phases/port/host, whose AsFiles and AsMachine adapt a real one.
+// internal/port/host, whose AsFiles and AsMachine adapt a real one.
 package ports
 
 import (

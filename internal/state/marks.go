@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/etcd/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -36,7 +37,7 @@ func readReset(r *reader, p *Pending) bool {
 }
 
 func readRecovery(r *reader, p *Pending) bool {
-	recovery, found := decode[nodeinfo.Recovery](r, p)
+	recovery, found := decode[history.Recovery](r, p)
 	p.require(recovery.Kind != "" && !recovery.Began.IsZero())
 	return found
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 )
 
 const introduction = `# What hactl stores

@@ -12,9 +12,10 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/ports"
-	"github.com/hactl/hactl/internal/textfile"
 )
 
 // markLimit is the size of the largest mark or copy that is read, in bytes.
@@ -116,7 +117,7 @@ type Failure struct {
 
 // Hints returns further fixes for a failure: to end the operations that were unfinished before it began, and to repair
 // a node that its own operation only waits for.
-func Hints(ctx context.Context, files ports.Files, failed Failure) (fixes []nodeinfo.Action) {
+func Hints(ctx context.Context, files ports.Files, failed Failure) (fixes []faults.Action) {
 	r := &reader{ctx: ctx, files: files}
 	for _, p := range Unfinished(ctx, files, "").Advised() {
 		if failed.Refused && p.Op == CARotation { // it can last for days, and the commands that wait for it say so
@@ -127,7 +128,7 @@ func Hints(ctx context.Context, files ports.Files, failed Failure) (fixes []node
 			fixes = append(fixes, p.Action().Under(p.What()))
 		}
 		if waitsForNode := p.Op == Maintenance || p.Op == AddressChange; waitsForNode && !mayBeCause && !failed.Refused {
-			fixes = append(fixes, nodeinfo.Here.Run("if something on this host is broken", repairCommand))
+			fixes = append(fixes, faults.Here.Run("if something on this host is broken", repairCommand))
 		}
 	}
 	return slices.Compact(fixes)
@@ -146,22 +147,22 @@ func (p Pending) isOtherThan(command string) bool {
 func (p Pending) What() string { return describe(p.Fact()) }
 
 // Action returns the fix that ends the operation.
-func (p Pending) Action() nodeinfo.Action {
+func (p Pending) Action() faults.Action {
 	switch {
 	case p.Finish == "":
-		return nodeinfo.Say("run that command again, or the command of hactl cluster that has run it")
+		return faults.Say("run that command again, or the command of hactl cluster that has run it")
 	case p.Unreadable != "" && p.Op == CARotation:
-		return nodeinfo.Here.Run("restore it, or use the hactl that wrote it; if no CA is being rotated", p.Finish)
+		return faults.Here.Run("restore it, or use the hactl that wrote it; if no CA is being rotated", p.Finish)
 	case p.Unreadable != "":
-		return nodeinfo.Here.Run("settle it", p.Finish)
+		return faults.Here.Run("settle it", p.Finish)
 	case p.endsFromFile():
-		return nodeinfo.Operator.Run("finish it", p.Finish)
+		return faults.Operator.Run("finish it", p.Finish)
 	case p.Finish == statusOfCA:
-		return nodeinfo.Here.Run("see how to continue", p.Finish)
+		return faults.Here.Run("see how to continue", p.Finish)
 	case p.Op == Maintenance:
-		return nodeinfo.Here.Run("put the host back into service", p.Finish)
+		return faults.Here.Run("put the host back into service", p.Finish)
 	}
-	return nodeinfo.Here.Run("finish it", p.Finish)
+	return faults.Here.Run("finish it", p.Finish)
 }
 
 // Fact returns the operation as hactl node facts reports it.

@@ -9,7 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/etcd/history"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/ports"
 )
 
@@ -53,11 +54,11 @@ func TestAdvised(t *testing.T) {
 		all, advised []Op
 	}{
 		"Reboot": {"the user has stopped the host", disk{MaintenanceFile: stoppedMark}, []Op{Maintenance}, []Op{Maintenance}},
-		"StoppedByRecovery": {"to resume it would start the data that is given up", disk{MaintenanceFile: stoppedMark, nodeinfo.RecoveryFile: recoveryMark},
+		"StoppedByRecovery": {"to resume it would start the data that is given up", disk{MaintenanceFile: stoppedMark, history.RecoveryFile: recoveryMark},
 			[]Op{ClusterRecovery, Maintenance}, []Op{ClusterRecovery}},
-		"DamagedRecovery": {"it is still a recovery", disk{MaintenanceFile: stoppedMark, nodeinfo.RecoveryFile: "{"},
+		"DamagedRecovery": {"it is still a recovery", disk{MaintenanceFile: stoppedMark, history.RecoveryFile: "{"},
 			[]Op{ClusterRecovery, Maintenance}, []Op{ClusterRecovery}},
-		"OtherOperation": {"only the stop is hidden", disk{MaintenanceFile: stoppedMark, nodeinfo.RecoveryFile: recoveryMark, UnitBeforeRecovery: "unit"},
+		"OtherOperation": {"only the stop is hidden", disk{MaintenanceFile: stoppedMark, history.RecoveryFile: recoveryMark, UnitBeforeRecovery: "unit"},
 			[]Op{ClusterRecovery, Recovery, Maintenance}, []Op{ClusterRecovery, Recovery}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -70,16 +71,16 @@ func TestAdvised(t *testing.T) {
 }
 
 func TestRecoveryIsFinishedByTheOperator(t *testing.T) {
-	files := disk{nodeinfo.RecoveryFile: recoveryMark, MaintenanceFile: stoppedMark}
+	files := disk{history.RecoveryFile: recoveryMark, MaintenanceFile: stoppedMark}
 	got := Unfinished(t.Context(), files, "")[0].Action()
-	if diff := cmp.Diff(nodeinfo.Operator.Run("finish it", "hactl cluster recover"), got); diff != "" {
+	if diff := cmp.Diff(faults.Operator.Run("finish it", "hactl cluster recover"), got); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
 	if hints := Hints(t.Context(), files, Failure{Command: "hactl recover", Began: time.Unix(1800000000, 0)}); len(hints) > 0 {
 		t.Errorf("a failed step of the recovery gets the hints %v", hints)
 	}
 	for _, mark := range []string{"", "{}", `{"kind":"split"}`, strings.Replace(recoveryMark, "going-back", "", 1)} {
-		if p := Unfinished(t.Context(), disk{nodeinfo.RecoveryFile: mark}, "").Of(ClusterRecovery); p == nil || p.Unreadable == "" {
+		if p := Unfinished(t.Context(), disk{history.RecoveryFile: mark}, "").Of(ClusterRecovery); p == nil || p.Unreadable == "" {
 			t.Errorf("the mark %q gives %+v", mark, p)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/history"
+	"github.com/hactl/hactl/etcd/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -134,7 +134,7 @@ func (item Item) marking(op Op, read func(*reader, *Pending) bool) Item {
 // marks are the files that show an unfinished operation, the most far-reaching first.
 func marks() []Item {
 	return []Item{
-		kept(NoSecret, "the data that a recovery has chosen, from its first stop until the members have rejoined", nodeinfo.RecoveryFile).
+		kept(NoSecret, "the data that a recovery has chosen, from its first stop until the members have rejoined", history.RecoveryFile).
 			marking(ClusterRecovery, readRecovery),
 		file(TakeDown, "what the removed manifests said about etcd; stays if etcd is external", kubelet+"/"+ResetName).
 			marking(Reset, readReset),
@@ -198,12 +198,12 @@ func records() []Item {
 		kept(NoSecret, "that the cluster's file has set up the timer of snapshots", own+"/snapshots-from-file"),
 		kept(Secret, "what the deletion of a removed host's secrets needs to know", RemovalFile),
 		kept(Secret, "snapshots in transit, and the one before an upgrade of an etcd host",
-			own+"/.in-transit-*", own+"/snapshots/.*", nodeinfo.RecoverySnapshot, own+"/before-etcd-upgrade.snapshot*"),
-		kept(Secret, "the stored snapshot that a recovery restores, until it has ended", nodeinfo.HeldSnapshot),
+			own+"/.in-transit-*", own+"/snapshots/.*", history.RecoverySnapshot, own+"/before-etcd-upgrade.snapshot*"),
+		kept(Secret, "the stored snapshot that a recovery restores, until it has ended", history.HeldSnapshot),
 		kept(LastCopy, "snapshots", own+"/snapshots", own+"/*.snapshot"),
 		kept(Secret, "the data of an interrupted rehearsal", "/var/tmp/hactl-rehearsal-*"),
 		kept(LastCopy, "copies of keys for encryption at rest, which backups may need", own+"/encryption-keys"),
-		kept(NoSecret, "which etcd cluster has replaced which others, from what, and when", nodeinfo.HistoryFile),
+		kept(NoSecret, "which etcd cluster has replaced which others, from what, and when", history.HistoryFile),
 		kept(NoSecret, "the last run of `hactl cluster` that has changed the cluster; a host refuses earlier ones", LastRunFile),
 		kept(NoSecret, "the snapshot to which an earlier release is taking the cluster back", own+"/restored-from"),
 		kept(LastCopy, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),

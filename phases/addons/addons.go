@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // The addons, by the names of their phases.
@@ -64,13 +64,13 @@ type Task struct {
 }
 
 // Phase is phase addon with a sub-phase for each addon.
-func Phase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func Phase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name:  "addon",
 		Title: "install the addons that every cluster needs",
 		Flags: []string{"-print-manifest"}, // there is none of all together
-		Phases: []phases.Phase[Task]{
-			addon(phases.Phase[Task]{
+		Phases: []workflow.Phase[Task]{
+			addon(workflow.Phase[Task]{
 				Name:  CoreDNS,
 				Flags: []string{"feature-gates", "service-dns-domain", "service-cidr"},
 				Title: "install CoreDNS, the cluster's DNS server",
@@ -83,7 +83,7 @@ func Phase() phases.Phase[Task] {
 					return unless(!t.Cluster.DNS.Disabled, "dns.disabled is set")
 				},
 			}, (*Task).coreDNS),
-			addon(phases.Phase[Task]{
+			addon(workflow.Phase[Task]{
 				Name:  KubeProxy,
 				Flags: []string{"apiserver-advertise-address", "apiserver-bind-port", "control-plane-endpoint", "pod-network-cidr"},
 				Title: "install kube-proxy, which makes Services reachable on every node",
@@ -109,20 +109,20 @@ func unless(wanted bool, reason string) string {
 
 // addon is a phase that puts objects and compares them. What build returns
 // depends on what is in the cluster.
-func addon(p phases.Phase[Task], build func(*Task, context.Context) ([]kube.Object, error)) phases.Phase[Task] {
+func addon(p workflow.Phase[Task], build func(*Task, context.Context) ([]kube.Object, error)) workflow.Phase[Task] {
 	p.Flags = append(p.Flags, "kubeconfig", "kubernetes-version", "image-repository", "print-manifest")
 	p.Patches, p.Version = true, true
-	p.Observe = func(ctx context.Context, t *Task) (phases.State, error) {
+	p.Observe = func(ctx context.Context, t *Task) (workflow.State, error) {
 		objs, err := build(t, ctx)
 		if err != nil {
-			return phases.Missing, err
+			return workflow.Missing, err
 		}
 		c, err := t.carry(ctx, objs)
 		if err != nil || len(c.update) > 0 {
-			return phases.Missing, err
+			return workflow.Missing, err
 		}
 		same, err := kube.MatchAll(ctx, t.API, t.Limit, c.put...)
-		return phases.DoneIf(same, err)
+		return workflow.DoneIf(same, err)
 	}
 	p.Apply = func(ctx context.Context, t *Task) error {
 		objs, err := build(t, ctx)

@@ -16,10 +16,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/templates"
 )
 
@@ -35,15 +35,15 @@ func newTask() (*Task, *kubetest.Memory) {
 }
 
 type result struct {
-	ends     map[string]phases.Kind
+	ends     map[string]workflow.Kind
 	warnings []string
 }
 
 func run(t *testing.T, task *Task) result {
 	t.Helper()
-	r := result{ends: map[string]phases.Kind{}}
-	err := phases.Run(t.Context(), []phases.Phase[Task]{Phase()}, task, phases.Options{Notify: func(e phases.Event) {
-		if e.Kind == phases.Warning {
+	r := result{ends: map[string]workflow.Kind{}}
+	err := workflow.Run(t.Context(), []workflow.Phase[Task]{Phase()}, task, workflow.Options{Notify: func(e workflow.Event) {
+		if e.Kind == workflow.Warning {
 			r.warnings = append(r.warnings, e.Reason)
 		} else if !e.Group {
 			r.ends[e.Phase] = e.Kind
@@ -55,8 +55,8 @@ func run(t *testing.T, task *Task) result {
 	return r
 }
 
-func ends(dns, proxy phases.Kind) map[string]phases.Kind {
-	return map[string]phases.Kind{"addon/coredns": dns, "addon/kube-proxy": proxy, "addon/node-dns": phases.Unchanged}
+func ends(dns, proxy workflow.Kind) map[string]workflow.Kind {
+	return map[string]workflow.Kind{"addon/coredns": dns, "addon/kube-proxy": proxy, "addon/node-dns": workflow.Unchanged}
 }
 
 func deployment(t *testing.T, api kube.API) *appsv1.Deployment {
@@ -79,7 +79,7 @@ func configMap(t *testing.T, api kube.API, name string) *corev1.ConfigMap {
 
 func TestAddons(t *testing.T) {
 	task, api := newTask()
-	if diff := cmp.Diff(ends(phases.Finished, phases.Finished), run(t, task).ends); diff != "" {
+	if diff := cmp.Diff(ends(workflow.Finished, workflow.Finished), run(t, task).ends); diff != "" {
 		t.Errorf("first run (-want +got):\n%s", diff)
 	}
 	if got := *deployment(t, api).Spec.Replicas; got != 2 {
@@ -90,7 +90,7 @@ func TestAddons(t *testing.T) {
 		t.Errorf("ConfigMap kube-proxy is not signed, or has another endpoint: %v", proxy.Data)
 	}
 	again := run(t, task)
-	if diff := cmp.Diff(ends(phases.Unchanged, phases.Unchanged), again.ends); diff != "" {
+	if diff := cmp.Diff(ends(workflow.Unchanged, workflow.Unchanged), again.ends); diff != "" {
 		t.Errorf("second run (-want +got):\n%s", diff)
 	}
 	if len(again.warnings) > 0 {
@@ -101,7 +101,7 @@ func TestAddons(t *testing.T) {
 func TestDisabled(t *testing.T) {
 	task, _ := newTask()
 	task.Cluster.DNS.Disabled, task.Cluster.ProxyDisabled = true, true
-	if diff := cmp.Diff(ends(phases.Skipped, phases.Skipped), run(t, task).ends); diff != "" {
+	if diff := cmp.Diff(ends(workflow.Skipped, workflow.Skipped), run(t, task).ends); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
@@ -110,7 +110,7 @@ func TestAgain(t *testing.T) {
 	for _, tc := range []struct {
 		name, reason string
 		change       func(*testing.T, *Task, *kubetest.Memory)
-		want         map[string]phases.Kind
+		want         map[string]workflow.Kind
 		warnings     int
 		replicas     int32
 		corefile     string // part of it
@@ -124,7 +124,7 @@ func TestAgain(t *testing.T) {
 					t.Fatal(err)
 				}
 			},
-			ends(phases.Unchanged, phases.Unchanged), 0, 5, "cluster.local",
+			ends(workflow.Unchanged, workflow.Unchanged), 0, 5, "cluster.local",
 		},
 		{
 			"ReplicasAndImage", "an upgrade keeps the number",
@@ -136,7 +136,7 @@ func TestAgain(t *testing.T) {
 				}
 				task.Cluster.DNS.ImageTag = "v2"
 			},
-			ends(phases.Finished, phases.Unchanged), 0, 5, "cluster.local",
+			ends(workflow.Finished, workflow.Unchanged), 0, 5, "cluster.local",
 		},
 		{
 			"Corefile", "the user forwards elsewhere",
@@ -147,7 +147,7 @@ func TestAgain(t *testing.T) {
 					t.Fatal(err)
 				}
 			},
-			ends(phases.Unchanged, phases.Unchanged), 1, 2, "9.9.9.9",
+			ends(workflow.Unchanged, workflow.Unchanged), 1, 2, "9.9.9.9",
 		},
 		{
 			"CorefileAndImage", "one warning is enough",
@@ -159,19 +159,19 @@ func TestAgain(t *testing.T) {
 				}
 				task.Cluster.DNS.ImageTag = "v2"
 			},
-			ends(phases.Finished, phases.Unchanged), 1, 2, "9.9.9.9",
+			ends(workflow.Finished, workflow.Unchanged), 1, 2, "9.9.9.9",
 		},
 		{
 			"ProxyVersion", "kube-proxy follows the cluster's version",
 			func(_ *testing.T, task *Task, _ *kubetest.Memory) { task.Cluster.Version = "v1.37.2" },
-			ends(phases.Unchanged, phases.Finished), 0, 2, "cluster.local",
+			ends(workflow.Unchanged, workflow.Finished), 0, 2, "cluster.local",
 		},
 		{
 			"Environment", "a proxy server is needed now",
 			func(_ *testing.T, task *Task, _ *kubetest.Memory) {
 				task.Environ = []string{"HTTPS_PROXY=http://proxy:3128", "HOME=/root"}
 			},
-			ends(phases.Unchanged, phases.Finished), 0, 2, "cluster.local",
+			ends(workflow.Unchanged, workflow.Finished), 0, 2, "cluster.local",
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -212,7 +212,7 @@ func TestPatch(t *testing.T) {
 	if got := deployment(t, api).Spec.Template.Spec.PriorityClassName; got != "patched" {
 		t.Errorf("priority class %q", got)
 	}
-	if diff := cmp.Diff(ends(phases.Unchanged, phases.Unchanged), run(t, task).ends); diff != "" {
+	if diff := cmp.Diff(ends(workflow.Unchanged, workflow.Unchanged), run(t, task).ends); diff != "" {
 		t.Errorf("second run (-want +got):\n%s", diff)
 	}
 	bad := errors.New("no such field")

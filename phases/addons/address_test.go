@@ -11,9 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // An init that was killed while the API server made the Service of CoreDNS
@@ -52,7 +52,7 @@ func TestTakenAddress(t *testing.T) {
 			})
 			task, _ := newTask()
 			task.API = api
-			err := phases.Run(t.Context(), []phases.Phase[Task]{Phase()}, task, phases.Options{Only: []string{"addon/coredns"}})
+			err := workflow.Run(t.Context(), []workflow.Phase[Task]{Phase()}, task, workflow.Options{Only: []string{"addon/coredns"}})
 			if (err != nil) != c.fails {
 				t.Errorf("%s: %v, want an error: %v", c.reason, err, c.fails)
 			}

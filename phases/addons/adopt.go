@@ -12,9 +12,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/templates"
 )
 

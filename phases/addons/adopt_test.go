@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // TestAdopt: an upgrade keeps what users have configured, and does not bring back what
@@ -45,7 +45,7 @@ func TestAdopt(t *testing.T) {
 			}
 			later.API = api
 			for phase, end := range run(t, later).ends {
-				if end != phases.Unchanged && end != phases.Skipped {
+				if end != workflow.Unchanged && end != workflow.Skipped {
 					t.Errorf("%s: %s is %s", c.reason, phase, end)
 				}
 			}

@@ -12,11 +12,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/templates"
 )
 
@@ -63,7 +63,7 @@ const (
 
 func (t *Task) tellCorefile(ctx context.Context, warning string) {
 	if !t.corefileTold {
-		phases.Warn(ctx, warning)
+		workflow.Warn(ctx, warning)
 		t.corefileTold = true
 	}
 }

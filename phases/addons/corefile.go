@@ -11,7 +11,7 @@ import (
 	"github.com/coredns/corefile-migration/migration/corefile"
 	"github.com/pmezard/go-difflib/difflib"
 
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // corefileLimit is the largest Corefile that is migrated, in bytes. The library takes seconds for

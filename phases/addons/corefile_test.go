@@ -12,11 +12,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 func edited(t testing.TB, name string) string {
@@ -160,7 +160,7 @@ func TestUpgradeMigratesCorefile(t *testing.T) {
 		if got := coreDNSTag(deployment(t, api)); got != tc.tag {
 			t.Errorf("%s: CoreDNS has the tag %s, want %s", name, got, tc.tag)
 		}
-		if end := run(t, task).ends["addon/coredns"]; end != phases.Unchanged {
+		if end := run(t, task).ends["addon/coredns"]; end != workflow.Unchanged {
 			t.Errorf("%s: the second run ends %s", name, end)
 		}
 	}
@@ -175,7 +175,7 @@ func TestInterruptedMigrationKeepsBackup(t *testing.T) {
 		}
 		return nil
 	})
-	if err := phases.Run(t.Context(), []phases.Phase[Task]{Phase()}, task, phases.Options{}); err == nil {
+	if err := workflow.Run(t.Context(), []workflow.Phase[Task]{Phase()}, task, workflow.Options{}); err == nil {
 		t.Fatal("the run was not interrupted")
 	}
 	api.Intercept(nil)

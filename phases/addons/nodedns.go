@@ -13,12 +13,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/addons/nodedns"
+	"github.com/hactl/hactl/internal/controlplane/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/internal/nodedns"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 const (
@@ -28,8 +28,8 @@ const (
 )
 
 // nodeDNSPhase gives each node a pod like those of CoreDNS's Deployment, or takes these pods away.
-func nodeDNSPhase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func nodeDNSPhase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name: failover.DNSPhase, Title: "with failover: fast, run a DNS pod on each node", Flags: []string{"kubeconfig"}, Version: true,
 		Writes:  []string{"DaemonSet kube-system/" + failover.DNSName, "Service kube-system/" + dnsService + ": trafficDistribution"},
 		Skip:    func(*Task) string { return "" }, // a cluster without the setting may still have the pods
@@ -40,10 +40,10 @@ func nodeDNSPhase() phases.Phase[Task] {
 	}
 }
 
-func observeNodeDNS(ctx context.Context, t *Task) (phases.State, error) {
+func observeNodeDNS(ctx context.Context, t *Task) (workflow.State, error) {
 	n, err := t.readNodeDNS(ctx)
 	if err != nil {
-		return phases.Missing, err
+		return workflow.Missing, err
 	}
 	wasWritten := t.nodeDNSWritten
 	t.nodeDNSWritten = false
@@ -51,14 +51,14 @@ func observeNodeDNS(ctx context.Context, t *Task) (phases.State, error) {
 		t.nodeDNSTold = n.warn(ctx)
 	}
 	if !n.isWanted() {
-		return phases.DoneIf(!n.isSuperfluous(), nil)
+		return workflow.DoneIf(!n.isSuperfluous(), nil)
 	}
 	follows := n.difference() == ""
 	if !follows && wasWritten && n.set != nil { // no upgrade must fail for that
-		phases.Warn(ctx, "something, such as an admission webhook, changes "+theSet+"; to leave it alone: hactl diff --adopt '"+kube.Title(n.set)+"'")
+		workflow.Warn(ctx, "something, such as an admission webhook, changes "+theSet+"; to leave it alone: hactl diff --adopt '"+kube.Title(n.set)+"'")
 		follows = true
 	}
-	return phases.DoneIf(follows && !n.lacksPreference(), nil)
+	return workflow.DoneIf(follows && !n.lacksPreference(), nil)
 }
 
 // warn reports whether it had anything to say.
@@ -68,10 +68,10 @@ func (n *nodeDNS) warn(ctx context.Context) bool {
 		if n.set == nil {
 			what = failover.NoDNS(what)
 		}
-		phases.Warn(ctx, what+"; "+c.Fix().String())
+		workflow.Warn(ctx, what+"; "+c.Fix().String())
 	}
 	if n.leftOut != "" && len(n.collisions) == 0 {
-		phases.Warn(ctx, failover.NoDNS(n.leftOut))
+		workflow.Warn(ctx, failover.NoDNS(n.leftOut))
 	}
 	return n.leftOut != "" || len(n.collisions) > 0
 }

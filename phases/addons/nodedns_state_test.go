@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 func TestClusterWithoutFastFailoverReportsNoNodeDNS(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/internal/failover"
-	"github.com/hactl/hactl/phases/internal/nodedns"
+	"github.com/hactl/hactl/internal/addons/nodedns"
+	"github.com/hactl/hactl/internal/controlplane/failover"
 )
 
 // daemonSet returns the wanted one. It follows the Deployment that runs, with the user's patches and edits.

@@ -10,9 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/failover"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 func noError(t *testing.T, err error) {
@@ -86,8 +86,8 @@ func TestNodeDNSIsLeftOut(t *testing.T) {
 // runNodeDNS runs that phase alone, and returns its warnings.
 func runNodeDNS(t *testing.T, task *Task) (warnings []string) {
 	t.Helper()
-	noError(t, phases.Run(t.Context(), []phases.Phase[Task]{nodeDNSPhase()}, task, phases.Options{Notify: func(e phases.Event) {
-		if e.Kind == phases.Warning {
+	noError(t, workflow.Run(t.Context(), []workflow.Phase[Task]{nodeDNSPhase()}, task, workflow.Options{Notify: func(e workflow.Event) {
+		if e.Kind == workflow.Warning {
 			warnings = append(warnings, e.Reason)
 		}
 	}}))

@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/addons/daemonset"
+	"github.com/hactl/hactl/internal/addons/podparts"
+	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/podparts"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/internal/daemonset"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
 )
 
 // ownDaemonSets are those that hactl installs.
@@ -44,7 +44,7 @@ func (t *Task) rollPastBadNodes(ctx context.Context) error {
 			},
 		})
 		if err != nil {
-			return phases.CodeTimeout.Fault("the new pods of "+name+" do not run", err, "see why: kubectl -n kube-system get pods,events")
+			return faults.CodeTimeout.Fault("the new pods of "+name+" do not run", err, "see why: kubectl -n kube-system get pods,events")
 		}
 	}
 	return nil

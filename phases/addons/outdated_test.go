@@ -14,10 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
 )
 
 // stallProxy gives three nodes a kube-proxy of an earlier template. No controller replaces them.
@@ -67,10 +67,10 @@ func TestOnlyAStalledProxyOfHactlsIsRolled(t *testing.T) {
 			task, api := newTask()
 			task.Cluster.ProxyDisabled = c.disabled
 			stallProxy(t, api, c.deadNode)
-			fault, failed := errors.AsType[*phases.Fault](task.rollPastBadNodes(t.Context()))
+			fault, failed := errors.AsType[*faults.Fault](task.rollPastBadNodes(t.Context()))
 			var left corev1.PodList
 			noError(t, api.List(t.Context(), &left, "kube-system", ""))
-			if 3-len(left.Items) != c.deleted || failed != (c.deleted > 0) || failed && fault.Code() != phases.CodeTimeout {
+			if 3-len(left.Items) != c.deleted || failed != (c.deleted > 0) || failed && fault.Code() != faults.CodeTimeout {
 				t.Errorf("%s: %d pods are deleted, want %d; error: %v", c.reason, 3-len(left.Items), c.deleted, fault)
 			}
 		})

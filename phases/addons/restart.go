@@ -10,8 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // restartedAt is the annotation of kubectl rollout restart (kubectl v0.37, polymorphichelpers).
@@ -19,13 +19,13 @@ const restartedAt = "kubectl.kubernetes.io/restartedAt"
 
 // RestartPhase restarts kube-proxy on all nodes, one after the other, if its configuration is
 // newer than one of its pods: it reads the file only when it starts.
-func RestartPhase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func RestartPhase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name: "restart-kube-proxy", Title: "restart kube-proxy on all nodes", Writes: []string{"DaemonSet kube-system/kube-proxy: annotation " + restartedAt},
 		Skip: func(t *Task) string { return unless(!t.Cluster.ProxyDisabled, "the cluster has no kube-proxy") },
-		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+		Observe: func(ctx context.Context, t *Task) (workflow.State, error) {
 			set, err := t.outdatedProxy(ctx)
-			return phases.DoneIf(set == nil, err)
+			return workflow.DoneIf(set == nil, err)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
 			return kube.Retry(ctx, t.API, t.Limit, "DaemonSet kube-system/"+KubeProxy, func(ctx context.Context) error {

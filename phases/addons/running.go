@@ -9,13 +9,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/internal/nodedns"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/symptom"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/addons/nodedns"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/crashlog"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 const (
@@ -30,8 +31,8 @@ const (
 
 // RunningPhase waits until a pod of each addon's current template is ready. The controller
 // replaces the others, which takes long in a large cluster.
-func RunningPhase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func RunningPhase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name: "addons-running", Title: "wait for the new pods of the addons", Hidden: true,
 		Apply: func(ctx context.Context, t *Task) error {
 			if err := t.rollPastBadNodes(ctx); err != nil {
@@ -46,12 +47,12 @@ func RunningPhase() phases.Phase[Task] {
 				err := wait.For(ctx, limit, wait.Condition{What: "a new pod of " + name + " is ready", Check: w.check})
 				var late *wait.TimeoutError
 				if errors.As(err, &late) && wasDown {
-					phases.Warn(ctx, name+" had no ready pod before this run, and may still be down; "+
+					workflow.Warn(ctx, name+" had no ready pod before this run, and may still be down; "+
 						"see why: kubectl -n kube-system get pods,events")
 					continue
 				}
 				if late != nil {
-					return phases.CodeTimeout.Fault("the new pods of "+name+" do not run", err,
+					return faults.CodeTimeout.Fault("the new pods of "+name+" do not run", err,
 						"see why: kubectl -n kube-system get pods,events", "then run the same command again")
 				}
 				if err != nil {
@@ -93,7 +94,7 @@ func (p *podWatch) check(ctx context.Context) (bool, string, error) {
 	}
 	p.since = time.Time{}
 	if reason := p.excuse(ctx, w, current); reason != "" {
-		phases.Warn(ctx, "no new pod of "+p.addon+" runs yet: "+reason)
+		workflow.Warn(ctx, "no new pod of "+p.addon+" runs yet: "+reason)
 		return true, "", nil
 	}
 	return false, podState(current), nil
@@ -163,7 +164,7 @@ func podState(pods []corev1.Pod) string {
 		return "none was created"
 	}
 	for _, pod := range pods {
-		if why := symptom.Unscheduled(pod); why != "" {
+		if why := crashlog.Unscheduled(pod); why != "" {
 			return why
 		}
 		for _, c := range pod.Status.ContainerStatuses {

@@ -12,11 +12,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/internal/nodedns"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/addons/nodedns"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // Spread is what SpreadPhase works from.
@@ -39,8 +39,8 @@ type Spread struct {
 //
 // Nodes that join at the same time choose the same replica, so that never
 // more than one is missing.
-func SpreadPhase() phases.Phase[Spread] {
-	return phases.Phase[Spread]{
+func SpreadPhase() workflow.Phase[Spread] {
+	return workflow.Phase[Spread]{
 		Name:    "spread-coredns",
 		Title:   "spread CoreDNS over more than one node",
 		Reads:   []string{"Pods of CoreDNS"},
@@ -54,9 +54,9 @@ func SpreadPhase() phases.Phase[Spread] {
 // errNotReady ends the wait for a node that has no pod network yet.
 var errNotReady = errors.New("the node is not ready")
 
-func observeSpread(ctx context.Context, s *Spread) (phases.State, error) {
+func observeSpread(ctx context.Context, s *Spread) (workflow.State, error) {
 	if s.gaveUp != "" {
-		return phases.Done, nil
+		return workflow.Done, nil
 	}
 	crowd, err := s.crowded(ctx)
 	possible := len(crowd) > 1
@@ -65,9 +65,9 @@ func observeSpread(ctx context.Context, s *Spread) (phases.State, error) {
 		possible, err = s.networked(ctx)
 	}
 	if s.late(err, unanswered) {
-		return phases.Missing, nil
+		return workflow.Missing, nil
 	}
-	return phases.DoneIf(!possible, err)
+	return workflow.DoneIf(!possible, err)
 }
 
 const (
@@ -133,7 +133,7 @@ func (s *Spread) retry(ctx context.Context, name string, call func(context.Conte
 func applySpread(ctx context.Context, s *Spread) error {
 	err := s.spread(ctx)
 	if s.late(err, unanswered) {
-		phases.Warn(ctx, s.gaveUp+"; spread them later: kubectl -n kube-system rollout restart deployment/coredns")
+		workflow.Warn(ctx, s.gaveUp+"; spread them later: kubectl -n kube-system rollout restart deployment/coredns")
 		return nil
 	}
 	return err

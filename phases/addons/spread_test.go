@@ -14,10 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
 )
 
 func TestSpread(t *testing.T) {
@@ -59,8 +59,8 @@ func TestSpread(t *testing.T) {
 				}
 				warned := false
 				s := &addons.Spread{API: api, NodeName: "cp-2", Limit: 20 * time.Second}
-				err := phases.Run(t.Context(), []phases.Phase[addons.Spread]{addons.SpreadPhase()}, s, phases.Options{Notify: func(e phases.Event) {
-					warned = warned || e.Kind == phases.Warning
+				err := workflow.Run(t.Context(), []workflow.Phase[addons.Spread]{addons.SpreadPhase()}, s, workflow.Options{Notify: func(e workflow.Event) {
+					warned = warned || e.Kind == workflow.Warning
 				}})
 				if err != nil {
 					t.Fatalf("%s: %v", c.reason, err)
@@ -120,8 +120,8 @@ func TestSpreadWithoutServer(t *testing.T) {
 				})
 				warnings := 0
 				s := &addons.Spread{API: api, NodeName: "cp-2", Limit: 20 * time.Second}
-				err := phases.Run(t.Context(), []phases.Phase[addons.Spread]{addons.SpreadPhase()}, s, phases.Options{Notify: func(e phases.Event) {
-					if e.Kind == phases.Warning {
+				err := workflow.Run(t.Context(), []workflow.Phase[addons.Spread]{addons.SpreadPhase()}, s, workflow.Options{Notify: func(e workflow.Event) {
+					if e.Kind == workflow.Warning {
 						warnings++
 					}
 				}})

@@ -8,9 +8,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // workload is CoreDNS's Deployment or kube-proxy's DaemonSet, as the cluster has it.
@@ -67,13 +66,13 @@ func (t *Task) enabled() []string {
 
 // AdmissionCheck is the preflight check PodAdmission. A controller deletes an addon's old pod
 // before it finds out that it cannot create the new one.
-func AdmissionCheck(t *Task) phases.Check {
-	return phases.Check{Name: "PodAdmission", Run: func(ctx context.Context) error {
+func AdmissionCheck(t *Task) faults.Check {
+	return faults.Check{Name: "PodAdmission", Run: func(ctx context.Context) error {
 		return checkAdmission(ctx, kube.Patient(t.API, t.Limit), t.enabled()...)
 	}}
 }
 
-// checkAdmission returns a *phases.Fault if the cluster would not create pods of the addons.
+// checkAdmission returns a *faults.Fault if the cluster would not create pods of the addons.
 func checkAdmission(ctx context.Context, api kube.API, names ...string) error {
 	for _, name := range names {
 		w, err := readWorkload(ctx, api, name)
@@ -86,8 +85,8 @@ func checkAdmission(ctx context.Context, api kube.API, names ...string) error {
 		pod := &corev1.Pod{ObjectMeta: w.template.ObjectMeta, Spec: w.template.Spec}
 		pod.Namespace, pod.Name = metav1.NamespaceSystem, name+"-dry-run"
 		if err := kube.Admit(ctx, api, pod); err != nil {
-			return phases.CodePreflight.Fault("the cluster cannot create pods of "+name, err).With(
-				nodeinfo.AnyControlPlane.Run("repair or remove what refuses them",
+			return faults.CodePreflight.Fault("the cluster cannot create pods of "+name, err).With(
+				faults.AnyControlPlane.Run("repair or remove what refuses them",
 					"kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations"))
 		}
 	}

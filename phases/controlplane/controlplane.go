@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/templates/patch"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -48,11 +48,11 @@ type Task struct {
 }
 
 // Phase is phase control-plane with a sub-phase for each component.
-func Phase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func Phase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name:  "control-plane",
 		Title: "write the static pods of the control plane",
-		Phases: []phases.Phase[Task]{
+		Phases: []workflow.Phase[Task]{
 			component("apiserver", APIServer, (*Task).apiServer, "apiserver-advertise-address", "apiserver-bind-port",
 				"apiserver-extra-args", "control-plane-endpoint", "feature-gates", "service-cidr"),
 			component("controller-manager", ControllerManager, (*Task).controllerManager, "controller-manager-extra-args", "pod-network-cidr"),
@@ -69,7 +69,7 @@ func OnDisk(ctx context.Context, t *Task, pod string) (bool, error) {
 		return false, nil
 	}
 	state, err := Phase().Phases[i].Observe(ctx, t)
-	return state == phases.Done, err
+	return state == workflow.Done, err
 }
 
 // Pods returns the components' pods as Phase writes them, and the same pods without
@@ -101,23 +101,23 @@ func Pods(ctx context.Context, t *Task) (finished, plain []*corev1.Pod, err erro
 	return finished, plain, errors.Join(errs...)
 }
 
-func component(name, pod string, build func(*Task, context.Context) (staticpod.Pod, error), flags ...string) phases.Phase[Task] {
-	return phases.Phase[Task]{
+func component(name, pod string, build func(*Task, context.Context) (staticpod.Pod, error), flags ...string) workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name:  name,
 		Title: "write the manifest of " + pod,
 		Flags: append([]string{"cert-dir", "image-repository", "kubernetes-version"}, flags...), Patches: true, Version: true,
 		Writes: []string{staticpod.Path(config.ManifestsDir, pod)},
-		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+		Observe: func(ctx context.Context, t *Task) (workflow.State, error) {
 			p, err := build(t, ctx)
 			if err != nil {
-				return phases.Missing, err
+				return workflow.Missing, err
 			}
 			p.Patches, p.Accounts = t.Patches, t.Accounts
 			same, err := p.OnDisk(ctx, t.Files, t.Dir)
 			if err != nil || !same {
-				return phases.Missing, err
+				return workflow.Missing, err
 			}
-			return phases.Done, nil
+			return workflow.Done, nil
 		},
 		Apply: func(ctx context.Context, t *Task) error {
 			p, err := build(t, ctx)

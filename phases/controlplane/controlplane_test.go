@@ -12,11 +12,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/config/kubeadm/kubeadmtest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
+	"github.com/hactl/hactl/internal/testing/goldentest"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -36,11 +37,11 @@ func task(c *config.Init) (*controlplane.Task, *hosttest.Memory) {
 	}, m
 }
 
-func run(t *testing.T, task *controlplane.Task) ([]phases.Kind, error) {
+func run(t *testing.T, task *controlplane.Task) ([]workflow.Kind, error) {
 	t.Helper()
-	var ends []phases.Kind
-	err := phases.Run(t.Context(), []phases.Phase[controlplane.Task]{controlplane.Phase()}, task, phases.Options{Notify: func(e phases.Event) {
-		if !e.Group && e.Kind != phases.Started {
+	var ends []workflow.Kind
+	err := workflow.Run(t.Context(), []workflow.Phase[controlplane.Task]{controlplane.Phase()}, task, workflow.Options{Notify: func(e workflow.Event) {
+		if !e.Group && e.Kind != workflow.Started {
 			ends = append(ends, e.Kind)
 		}
 	}})
@@ -90,7 +91,7 @@ func TestManifests(t *testing.T) {
 				}
 			}
 			ends, err := run(t, task)
-			if diff := cmp.Diff([]phases.Kind{phases.Unchanged, phases.Unchanged, phases.Unchanged}, ends); diff != "" || err != nil {
+			if diff := cmp.Diff([]workflow.Kind{workflow.Unchanged, workflow.Unchanged, workflow.Unchanged}, ends); diff != "" || err != nil {
 				t.Errorf("a second run: %v, -want +got\n%s", err, diff)
 			}
 		})
@@ -101,12 +102,12 @@ func TestChangedManifestIsWrittenAnew(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		change func(*corev1.Pod)
-		want   phases.Kind
+		want   workflow.Kind
 	}{
-		"Nothing":    {"another order of fields is the same pod", func(*corev1.Pod) {}, phases.Unchanged},
-		"Image":      {"another version", func(p *corev1.Pod) { p.Spec.Containers[0].Image = "kube-apiserver:v1.36.0" }, phases.Finished},
-		"Flag":       {"another flag", func(p *corev1.Pod) { p.Spec.Containers[0].Command[1] = "--v=9" }, phases.Finished},
-		"Annotation": {"another endpoint", func(p *corev1.Pod) { p.Annotations = nil }, phases.Finished},
+		"Nothing":    {"another order of fields is the same pod", func(*corev1.Pod) {}, workflow.Unchanged},
+		"Image":      {"another version", func(p *corev1.Pod) { p.Spec.Containers[0].Image = "kube-apiserver:v1.36.0" }, workflow.Finished},
+		"Flag":       {"another flag", func(p *corev1.Pod) { p.Spec.Containers[0].Command[1] = "--v=9" }, workflow.Finished},
+		"Annotation": {"another endpoint", func(p *corev1.Pod) { p.Annotations = nil }, workflow.Finished},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -132,7 +133,7 @@ func TestChangedManifestIsWrittenAnew(t *testing.T) {
 			if err != nil || ends[0] != c.want {
 				t.Errorf("%s: the end is %v, %v, want %s", c.reason, ends, err, c.want)
 			}
-			if got := read(t, m, path); c.want == phases.Finished && !bytes.Equal(want, got) {
+			if got := read(t, m, path); c.want == workflow.Finished && !bytes.Equal(want, got) {
 				t.Errorf("%s: not written anew:\n%s", c.reason, got)
 			}
 		})
@@ -242,8 +243,8 @@ func TestNoEtcd(t *testing.T) {
 	in.Cluster.Etcd = config.Etcd{}
 	task, _ := task(in)
 	_, err := run(t, task)
-	var fault *phases.Fault
-	if !errors.As(err, &fault) || fault.Code() != phases.CodeUsage {
+	var fault *faults.Fault
+	if !errors.As(err, &fault) || fault.Code() != faults.CodeUsage {
 		t.Errorf("neither etcd.local nor etcd.external: %v, want a fault of usage", err)
 	}
 }

@@ -14,9 +14,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -101,7 +101,7 @@ func (t *Task) etcdFlags(flags map[string]string) error {
 		return nil
 	}
 	if e.Local == nil {
-		return phases.CodeUsage.Fault("the configuration has neither etcd.local nor etcd.external", nil)
+		return faults.CodeUsage.Fault("the configuration has neither etcd.local nor etcd.external", nil)
 	}
 	server := "https://127.0.0.1:2379"
 	if t.Local.Address.Is6() {

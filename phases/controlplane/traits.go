@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/controlplane/roster"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 

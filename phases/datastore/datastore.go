@@ -19,17 +19,17 @@ import (
 	"unicode"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/contact"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/symptom"
-	"github.com/hactl/hactl/phases/shared/tenant"
-	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/etcd/dataowner"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/crashlog"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -56,7 +56,7 @@ type Task struct {
 	// close it.
 	Store func(context.Context) (etcd.Store, func() error, error)
 	// Connect reaches a database server.
-	Connect contact.Dial
+	Connect apiprobe.Dial
 	// Listen tries whether an address is free.
 	Listen func(address string) error
 	// Joining says that the cluster exists, and must be what the database holds.
@@ -82,8 +82,8 @@ type Task struct {
 }
 
 // Phase starts kine.
-func Phase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func Phase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name: "datastore", Title: "connect to the datastore",
 		Flags:  []string{"datastore", "datastore-cafile", "datastore-certfile", "datastore-endpoint", "datastore-keyfile", "datastore-password-file", "datastore-user"},
 		Reads:  []string{path.Join(config.DefaultCertsDir, "etcd/{server.crt,server.key,ca.crt}")},
@@ -98,25 +98,25 @@ func Phase() phases.Phase[Task] {
 	}
 }
 
-func observe(ctx context.Context, t *Task) (phases.State, error) {
+func observe(ctx context.Context, t *Task) (workflow.State, error) {
 	for file, render := range map[string]func(context.Context) ([]byte, error){unitFile: t.unit, nodefiles.KineSettings: t.settings} {
 		want, err := render(ctx)
 		if err != nil {
-			return phases.Missing, err
+			return workflow.Missing, err
 		}
 		if have, err := nodefiles.ReadIfExists(ctx, t.Host, file); err != nil || !bytes.Equal(have, want) {
-			return phases.Missing, err
+			return workflow.Missing, err
 		}
 	}
 	status, err := t.Host.Services().Status(ctx, nodefiles.KineUnit)
 	if err != nil || !status.Active || !status.Enabled || t.Imagined {
-		return phases.DoneIf(status.Active && status.Enabled, err)
+		return workflow.DoneIf(status.Active && status.Enabled, err)
 	}
 	err = t.judge(ctx)
 	if errors.Is(err, etcd.ErrUnreachable) {
-		return phases.Missing, nil
+		return workflow.Missing, nil
 	}
-	return phases.DoneIf(err == nil, err)
+	return workflow.DoneIf(err == nil, err)
 }
 
 func apply(ctx context.Context, t *Task) error {
@@ -149,7 +149,7 @@ func apply(ctx context.Context, t *Task) error {
 		if !errors.Is(err, etcd.ErrUnreachable) {
 			return err == nil, "", err
 		}
-		return false, t.lastError(ctx), symptom.ServiceCrashed(ctx, t.Host, Program, nodefiles.KineUnit, status.Restarts, maxRestarts)
+		return false, t.lastError(ctx), crashlog.ServiceCrashed(ctx, t.Host, Program, nodefiles.KineUnit, status.Restarts, maxRestarts)
 	}})
 	if err != nil && !t.inUse(ctx) {
 		// Nothing on this node has used it. The password must not stay, nor a service that
@@ -161,7 +161,7 @@ func apply(ctx context.Context, t *Task) error {
 	}
 	var late *wait.TimeoutError
 	if errors.As(err, &late) {
-		return phases.CodeTimeout.Fault("kine does not reach "+t.name(), err, "see its log: journalctl -u hactl-kine -n 50", again)
+		return faults.CodeTimeout.Fault("kine does not reach "+t.name(), err, "see its log: journalctl -u hactl-kine -n 50", again)
 	}
 	return err
 }
@@ -176,7 +176,7 @@ func (t *Task) name() string {
 
 // lastError is the end of kine's log: it never gives up on a database server.
 func (t *Task) lastError(ctx context.Context) string {
-	lines := symptom.Journal(ctx, t.Host, nodefiles.KineUnit)
+	lines := crashlog.Journal(ctx, t.Host, nodefiles.KineUnit)
 	if len(lines) == 0 {
 		return ""
 	}
@@ -211,20 +211,20 @@ func (t *Task) judge(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = hangUp() }()
-	keys, whose, err := tenant.Look(ctx, store, prefix, func(ctx context.Context) ([]byte, error) {
+	keys, whose, err := dataowner.Look(ctx, store, prefix, func(ctx context.Context) ([]byte, error) {
 		return t.Host.ReadFile(ctx, path.Join(t.CertDir, "ca.crt"))
 	})
 	switch {
 	case err != nil:
 		return err
-	case t.Joining && (whose == tenant.Nobody || whose == tenant.Another):
+	case t.Joining && (whose == dataowner.Nobody || whose == dataowner.Another):
 		return refuse(t.name()+" does not have the data of this cluster", errors.New("the other control planes must use another database"),
 			"compare datastore with ConfigMap kube-system/hactl-config, and with "+nodefiles.KineSettings+" on a control plane")
-	case t.Resume != nil && (whose == tenant.Ours || whose == tenant.Unknown):
+	case t.Resume != nil && (whose == dataowner.Ours || whose == dataowner.Unknown):
 		return t.Resume(ctx, store, prefix)
-	case whose == tenant.Another || whose != tenant.Nobody && !t.Joining && !t.Restoring && !t.inUse(ctx):
+	case whose == dataowner.Another || whose != dataowner.Nobody && !t.Joining && !t.Restoring && !t.inUse(ctx):
 		return t.occupied(keys, whose)
-	case whose == tenant.Nobody && t.Datastore.Type == config.MySQL:
+	case whose == dataowner.Nobody && t.Datastore.Type == config.MySQL:
 		return steps(ctx, store)
 	}
 	return nil
@@ -238,22 +238,22 @@ func (t *Task) checkCurrent(ctx context.Context) error {
 }
 
 // occupied is the fault for a database with other data.
-func (t *Task) occupied(keys int64, whose tenant.Owner) error {
-	fixes := []nodeinfo.Action{
-		nodeinfo.Say("use another database: datastore.endpoint"),
-		nodeinfo.Say("if nobody needs the data, drop the table kine there, " + again),
+func (t *Task) occupied(keys int64, whose dataowner.Owner) error {
+	fixes := []faults.Action{
+		faults.Say("use another database: datastore.endpoint"),
+		faults.Say("if nobody needs the data, drop the table kine there, " + again),
 	}
-	if whose == tenant.Ours {
-		fixes = slices.Insert(fixes, 0, nodeinfo.Say("if all control planes are lost, and this one is to go on with the data: --allow-existing-etcd-data"))
+	if whose == dataowner.Ours {
+		fixes = slices.Insert(fixes, 0, faults.Say("if all control planes are lost, and this one is to go on with the data: --allow-existing-etcd-data"))
 	}
 	if t.Datastore.Type == config.SQLite {
-		fixes = []nodeinfo.Action{
-			nodeinfo.Here.Run("keep the data, and begin without", setAside),
-			nodeinfo.Say(again),
+		fixes = []faults.Action{
+			faults.Here.Run("keep the data, and begin without", setAside),
+			faults.Say(again),
 		}
 	}
 	what := fmt.Sprintf("%s has the data of a cluster: %d keys", t.name(), keys)
-	return phases.CodePreflight.Fault(what, errors.New(whose.String())).With(fixes...)
+	return faults.CodePreflight.Fault(what, errors.New(whose.String())).With(fixes...)
 }
 
 const setAside = "mkdir " + nodefiles.SQLiteDir + "/before && mv " + nodefiles.SQLiteFile + "* " + nodefiles.SQLiteDir + "/before"
@@ -282,16 +282,16 @@ func steps(ctx context.Context, store etcd.Store) error {
 }
 
 func refuse(what string, why error, fixes ...string) error {
-	return phases.CodePreflight.Fault(what, why, fixes...)
+	return faults.CodePreflight.Fault(what, why, fixes...)
 }
 
 // Checks are those of preflight. They connect to the server, but do not log in: only kine
 // can, and it would create its table.
-func (t *Task) Checks() []phases.Check {
+func (t *Task) Checks() []faults.Check {
 	if t.Datastore == nil {
 		return nil
 	}
-	return []phases.Check{{Name: "Datastore", Run: t.preflight}, {Name: "DatastoreTLS", Run: t.checkTLS}}
+	return []faults.Check{{Name: "Datastore", Run: t.preflight}, {Name: "DatastoreTLS", Run: t.checkTLS}}
 }
 
 func (t *Task) preflight(ctx context.Context) error {
@@ -314,9 +314,9 @@ func (t *Task) preflight(ctx context.Context) error {
 	if t.Datastore.Type == config.SQLite {
 		// With settings, an interrupted run has started kine. The phase then reads the database.
 		if nodefiles.Any(ctx, t.Host, nodefiles.SQLiteFile) && !t.inUse(ctx) && !nodefiles.Any(ctx, t.Host, nodefiles.KineSettings) {
-			return phases.CodePreflight.Fault("there is the data of a cluster in "+nodefiles.SQLiteFile, nil).With(
-				nodeinfo.Here.Run("keep it, and begin without", setAside),
-				nodeinfo.Say(again))
+			return faults.CodePreflight.Fault("there is the data of a cluster in "+nodefiles.SQLiteFile, nil).With(
+				faults.Here.Run("keep it, and begin without", setAside),
+				faults.Say(again))
 		}
 		return nil
 	}

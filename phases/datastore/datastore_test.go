@@ -15,11 +15,12 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/host/hosttest"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 const (
@@ -62,9 +63,9 @@ func plane(t *testing.T, d config.Datastore) (*Task, *hosttest.Memory, *etcdtest
 	}, h, s
 }
 
-func run(t *testing.T, task *Task, p phases.Phase[Task]) (phases.Kind, error) {
-	var last phases.Kind
-	err := phases.Run(t.Context(), []phases.Phase[Task]{p}, task, phases.Options{Notify: func(e phases.Event) { last = e.Kind }})
+func run(t *testing.T, task *Task, p workflow.Phase[Task]) (workflow.Kind, error) {
+	var last workflow.Kind
+	err := workflow.Run(t.Context(), []workflow.Phase[Task]{p}, task, workflow.Options{Notify: func(e workflow.Event) { last = e.Kind }})
 	return last, err
 }
 
@@ -122,25 +123,25 @@ func TestPhase(t *testing.T) {
 		data    string
 		running bool // the API server of this node uses it
 		change  func(*Task, *etcdtest.MemoryStore)
-		code    phases.Code
+		code    faults.Code
 		keeps   bool // the service
 	}{
 		"Empty":        {reason: "a new cluster", kind: config.Postgres, keeps: true},
 		"Ours":         {reason: "the phase again", kind: config.Postgres, data: certificate, running: true, keeps: true},
-		"OursNotBegun": {reason: "another machine has the CA's cluster", kind: config.Postgres, data: certificate, code: phases.CodePreflight},
-		"Another":      {reason: "both clusters would break", kind: config.Postgres, data: other, code: phases.CodePreflight},
-		"AnotherLater": {reason: "the settings were changed", kind: config.Postgres, data: other, running: true, code: phases.CodePreflight, keeps: true},
+		"OursNotBegun": {reason: "another machine has the CA's cluster", kind: config.Postgres, data: certificate, code: faults.CodePreflight},
+		"Another":      {reason: "both clusters would break", kind: config.Postgres, data: other, code: faults.CodePreflight},
+		"AnotherLater": {reason: "the settings were changed", kind: config.Postgres, data: other, running: true, code: faults.CodePreflight, keeps: true},
 		"Join":         {reason: "the cluster's own", kind: config.MySQL, data: certificate, change: func(t *Task, _ *etcdtest.MemoryStore) { t.Joining = true }, keeps: true},
-		"JoinEmpty":    {reason: "another database than that of the cluster", kind: config.MySQL, change: func(t *Task, _ *etcdtest.MemoryStore) { t.Joining = true }, code: phases.CodePreflight},
-		"JoinAnother":  {reason: "the same, and nobody must drop that data", kind: config.Postgres, data: other, change: func(t *Task, _ *etcdtest.MemoryStore) { t.Joining = true }, code: phases.CodePreflight},
+		"JoinEmpty":    {reason: "another database than that of the cluster", kind: config.MySQL, change: func(t *Task, _ *etcdtest.MemoryStore) { t.Joining = true }, code: faults.CodePreflight},
+		"JoinAnother":  {reason: "the same, and nobody must drop that data", kind: config.Postgres, data: other, change: func(t *Task, _ *etcdtest.MemoryStore) { t.Joining = true }, code: faults.CodePreflight},
 		"JoinMoved": {reason: "the cluster moves to etcd", kind: config.Postgres, data: certificate, change: func(t *Task, _ *etcdtest.MemoryStore) {
-			t.Joining, t.Current = true, func(context.Context) error { return phases.CodeUnsafe.Fault("it moves", nil, "wait") }
-		}, code: phases.CodeUnsafe},
-		"Galera":        {reason: "revisions would have gaps", kind: config.MySQL, change: func(_ *Task, s *etcdtest.MemoryStore) { s.Stride = 2 }, code: phases.CodePreflight},
+			t.Joining, t.Current = true, func(context.Context) error { return faults.CodeUnsafe.Fault("it moves", nil, "wait") }
+		}, code: faults.CodeUnsafe},
+		"Galera":        {reason: "revisions would have gaps", kind: config.MySQL, change: func(_ *Task, s *etcdtest.MemoryStore) { s.Stride = 2 }, code: faults.CodePreflight},
 		"MySQL":         {reason: "a single server", kind: config.MySQL, keeps: true},
-		"NoPassword":    {reason: "the file is missing", kind: config.Postgres, change: func(t *Task, _ *etcdtest.MemoryStore) { t.Datastore.PasswordFile = "/none" }, code: phases.CodePreflight},
-		"NotInstalled":  {reason: "kine is missing", kind: config.SQLite, change: func(t *Task, _ *etcdtest.MemoryStore) { t.Program = "" }, code: phases.CodePreflight},
-		"SQLiteAnother": {reason: "the file of an earlier cluster", kind: config.SQLite, data: other, code: phases.CodePreflight},
+		"NoPassword":    {reason: "the file is missing", kind: config.Postgres, change: func(t *Task, _ *etcdtest.MemoryStore) { t.Datastore.PasswordFile = "/none" }, code: faults.CodePreflight},
+		"NotInstalled":  {reason: "kine is missing", kind: config.SQLite, change: func(t *Task, _ *etcdtest.MemoryStore) { t.Program = "" }, code: faults.CodePreflight},
+		"SQLiteAnother": {reason: "the file of an earlier cluster", kind: config.SQLite, data: other, code: faults.CodePreflight},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -155,7 +156,7 @@ func TestPhase(t *testing.T) {
 				c.change(task, s)
 			}
 			_, err := run(t, task, Phase())
-			var fault *phases.Fault
+			var fault *faults.Fault
 			if (err == nil) != (c.code == 0) || err != nil && (!errors.As(err, &fault) || fault.Exit != c.code || len(fault.Fixes) == 0) {
 				t.Fatalf("%s: %v, want code %d", c.reason, err, c.code)
 			}
@@ -168,7 +169,7 @@ func TestPhase(t *testing.T) {
 			if err != nil {
 				return
 			}
-			if kind, err := run(t, task, Phase()); kind != phases.Unchanged || err != nil {
+			if kind, err := run(t, task, Phase()); kind != workflow.Unchanged || err != nil {
 				t.Errorf("again: %s, %v", kind, err)
 			}
 		})
@@ -207,7 +208,7 @@ func TestChecks(t *testing.T) {
 			var text string
 			if err != nil {
 				text = err.Error()
-				var fault *phases.Fault
+				var fault *faults.Fault
 				if errors.As(err, &fault) {
 					text += strings.Join(fault.Fixes.Texts(), "\n")
 				}
@@ -248,7 +249,7 @@ func TestReset(t *testing.T) {
 	if data, err := h.ReadFile(t.Context(), task.Backup+"/state.db"); string(data) != "data" || err != nil || Installed(t.Context(), h) {
 		t.Errorf("%q in %s, %v", data, task.Backup, err)
 	}
-	if kind, err := run(t, task, ResetPhase()); kind != phases.Unchanged || err != nil {
+	if kind, err := run(t, task, ResetPhase()); kind != workflow.Unchanged || err != nil {
 		t.Errorf("again: %s, %v", kind, err)
 	}
 }

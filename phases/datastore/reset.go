@@ -8,20 +8,20 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // ResetPhase stops kine and removes its settings. It moves the data of SQLite aside, and
 // leaves that of a database server alone. The API server must have ended.
-func ResetPhase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func ResetPhase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name: "datastore", Title: "disconnect from the datastore",
 		Writes: []string{unitFile + " (removed)", nodefiles.KineSettings + " (removed)", nodefiles.SQLiteFile + " (moved to " + nodefiles.SQLiteDir + "/backup-TIME)"},
-		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
-			return phases.DoneIf(!Installed(ctx, t.Host), nil)
+		Observe: func(ctx context.Context, t *Task) (workflow.State, error) {
+			return workflow.DoneIf(!Installed(ctx, t.Host), nil)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
 			kind, err := nodefiles.Datastore(ctx, t.Host)

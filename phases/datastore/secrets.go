@@ -7,9 +7,9 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 )
 
 func (t *Task) password(ctx context.Context) (string, error) {
@@ -24,7 +24,7 @@ func (t *Task) password(ctx context.Context) (string, error) {
 	}
 	password := textfile.Line(data)
 	if password == "" || strings.ContainsFunc(password, unicode.IsControl) {
-		return "", phases.CodeUsage.Fault(file+" does not have the password as its only line", nil, "write only the password to it")
+		return "", faults.CodeUsage.Fault(file+" does not have the password as its only line", nil, "write only the password to it")
 	}
 	// A database that this node already uses may have the byte order mark in the password.
 	settings, err := nodefiles.ReadIfExists(ctx, t.Host, nodefiles.KineSettings)
@@ -45,7 +45,7 @@ func (t *Task) checkContent(ctx context.Context, file string) error {
 	}
 	if file == t.Datastore.PasswordFile {
 		if password := textfile.Line(data); strings.TrimSpace(password) != password {
-			return phases.Warningf("%s begins or ends with whitespace, which is part of the password", file)
+			return faults.Warningf("%s begins or ends with whitespace, which is part of the password", file)
 		}
 		return nil
 	}

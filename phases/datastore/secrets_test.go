@@ -4,9 +4,9 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 )
 
 func TestFileEncodings(t *testing.T) {
@@ -26,7 +26,7 @@ func TestFileEncodings(t *testing.T) {
 
 	write(passwordFile, "pw \n")
 	write(postgres.CAFile, "\ufeff"+certificate)
-	var blanks phases.WarningError
+	var blanks faults.WarningError
 	var encoding textfile.EncodingError
 	if err := task.preflight(t.Context()); !errors.As(err, &blanks) || !errors.As(err, &encoding) {
 		t.Errorf("preflight: %v, want a warning about the password and the CA refused", err)

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 )
 
 // checkTLS refuses a new cluster whose database server is not verified. An existing one only gets a warning, because
@@ -22,7 +22,7 @@ func (t *Task) checkTLS(ctx context.Context) error {
 	const risk = "anybody between this node and the database server can read and change the cluster's data"
 	hasBegun := t.inUse(ctx) || nodefiles.Any(ctx, t.Host, nodefiles.KineSettings)
 	if !t.IsNew || hasBegun {
-		return phases.Warningf("datastore.caFile is not set, so %s", risk)
+		return faults.Warningf("datastore.caFile is not set, so %s", risk)
 	}
 	return refuse("the connection to the database server would not be verified", errors.New(risk),
 		"turn on TLS on the server, copy its CA to this machine, and name that file in datastore.caFile")

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 func TestUnverifiedServerIsRefusedOnlyForANewCluster(t *testing.T) {
@@ -31,7 +31,7 @@ func TestUnverifiedServerIsRefusedOnlyForANewCluster(t *testing.T) {
 			}
 			got := ""
 			err := task.checkTLS(t.Context())
-			if _, warns := errors.AsType[phases.WarningError](err); warns {
+			if _, warns := errors.AsType[faults.WarningError](err); warns {
 				got = "warning"
 			} else if err != nil {
 				got = "refusal"

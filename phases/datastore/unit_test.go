@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/config/release"
 )
 
 // Hosts keep kine v0.17.8. Both of its bugs need an API server that takes it for etcd 3.5.13 or later.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/internal/certs/nodecerts"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodecerts"
 )
 
 func briefText(t *testing.T, s *Status) string {
@@ -29,8 +29,8 @@ func TestBriefTextHidesNothingThatIsWrong(t *testing.T) {
 		"unreadable files":  func(s *Status) { s.Certificates.Error = "unreadable files" },
 		"forbidden tokens":  func(s *Status) { s.Tokens.Error = "forbidden tokens" },
 		"starting":          func(s *Status) { s.KubeVIP = []nodeinfo.KubeVIP{{Node: "a", State: "starting"}} },
-		"expires in 3d":     func(s *Status) { s.Findings = []phases.Finding{{What: "ca.crt expires in 3d"}} },
-		"advice: slow disk": func(s *Status) { s.Advice = nodeinfo.Words("slow disk") },
+		"expires in 3d":     func(s *Status) { s.Findings = []faults.Finding{{What: "ca.crt expires in 3d"}} },
+		"advice: slow disk": func(s *Status) { s.Advice = faults.Words("slow disk") },
 		"ok, cordoned":      func(s *Status) { s.Nodes.Items[0].Cordoned = true },
 		"(no expiry)":       func(s *Status) { s.Tokens.Items = []Token{{ID: "abcdef"}} },
 		"snapshot        none": func(s *Status) {

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // part is something of a machine that status can see failing.
@@ -46,40 +46,40 @@ func breaks(d nodeinfo.Damage, names ...string) bool {
 }
 
 // repeats reports whether a finding is about the damaged thing itself.
-func (s *Status) repeats(f phases.Finding, d nodeinfo.Damage) bool {
+func (s *Status) repeats(f faults.Finding, d nodeinfo.Damage) bool {
 	if s.Report == nil || d.Node != "" && d.Node != cmp.Or(f.Node, s.Node) {
 		return false
 	}
 	switch d.Kind {
 	case nodeinfo.KindNode:
-		return f.Code == phases.RoleLost
+		return f.Code == faults.RoleLost
 	case nodeinfo.KindAddress:
-		return f.Code == phases.AddressLost
+		return f.Code == faults.AddressLost
 	}
 	return f.Thing != "" && f.Thing == d.Thing
 }
 
 // follows reports whether the damage explains all of a finding.
-func (s *Status) follows(f phases.Finding) bool {
+func (s *Status) follows(f faults.Finding) bool {
 	if s.Report == nil {
 		return false
 	}
 	switch f.Code {
-	case phases.MachineDown:
+	case faults.MachineDown:
 		t := s.troubles()[f.Node]
 		return t != nil && !slices.ContainsFunc(t.parts, func(p part) bool { return !s.isBroken(f.Node, p) })
-	case phases.KubeletDown:
+	case faults.KubeletDown:
 		return s.isBroken(f.Node, partKubelet)
-	case phases.PodsFailing:
+	case faults.PodsFailing:
 		return s.isBroken(f.Node, partPods)
-	case phases.ComponentFailing:
+	case faults.ComponentFailing:
 		breaksIt := func(d nodeinfo.Damage) bool { return d.Node == f.Node && breaks(d, f.Thing) }
 		return s.isBroken(f.Node, partAPIServer) || slices.ContainsFunc(s.Damage, breaksIt)
-	case phases.DatastoreDown:
+	case faults.DatastoreDown:
 		return s.isBroken(s.Node, partDatastore)
-	case phases.APIDown, phases.EndpointDown:
+	case faults.APIDown, faults.EndpointDown:
 		return s.isBroken(s.Node, partAPIServer) || slices.ContainsFunc(s.Damage, s.cutsOff)
-	case phases.APIForbidden:
+	case faults.APIForbidden:
 		return slices.ContainsFunc(s.Damage, func(d nodeinfo.Damage) bool {
 			kind, _, _ := strings.Cut(d.Thing, " ")
 			return d.Kind == nodeinfo.KindObject && kind == "ClusterRoleBinding" && d.Addon == ""

@@ -3,8 +3,8 @@ package health_test
 import (
 	"testing"
 
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -28,7 +28,7 @@ func TestOnlyItsCauseExplainsASymptom(t *testing.T) {
 			})
 			s.Findings[0].What, c.damage.Thing = wording, "thing"
 			s.Explain([]nodeinfo.Damage{c.damage}, "hactl node repair")
-			if len(s.Findings) != 2 || (len(s.Findings[1].Fix) == 0) != c.explains || s.Code() != phases.CodeFailed {
+			if len(s.Findings) != 2 || (len(s.Findings[1].Fix) == 0) != c.explains || s.Code() != faults.CodeFailed {
 				t.Errorf("%s with %q: %+v", name, wording, s.Findings)
 			}
 		}
@@ -37,7 +37,7 @@ func TestOnlyItsCauseExplainsASymptom(t *testing.T) {
 
 func TestDamageReplacesTheFindingOfItsThing(t *testing.T) {
 	for node, want := range map[string]int{"": 1, "cp-1": 1, "cp-2": 2} {
-		s := &health.Status{Report: &health.Report{Node: "cp-1"}, Findings: []phases.Finding{{What: "any words", Thing: "thing"}}}
+		s := &health.Status{Report: &health.Report{Node: "cp-1"}, Findings: []faults.Finding{{What: "any words", Thing: "thing"}}}
 		s.Explain([]nodeinfo.Damage{{Node: node, Thing: "thing"}}, "hactl node repair")
 		if len(s.Findings) != want {
 			t.Errorf("damage of %q: %+v", node, s.Findings)
@@ -49,7 +49,7 @@ func TestUpgradeIsForEachControlPlane(t *testing.T) {
 	found := health.Judge(&health.Report{APIServers: health.APIServers{Items: []health.APIServer{
 		{Name: "cp-1", State: health.OK, Version: "v1.37.1"}, {Name: "cp-2", State: health.OK, Version: "v1.37.0"},
 	}}})
-	if len(found) != 1 || found[0].Fix.Commands()[0].Place != nodeinfo.EachControlPlane {
+	if len(found) != 1 || found[0].Fix.Commands()[0].Place != faults.EachControlPlane {
 		t.Errorf("got %+v", found)
 	}
 }

@@ -4,17 +4,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // Finding returns damage as a finding. Repair is the command that applies remedies.
-func Finding(d nodeinfo.Damage, repair string) phases.Finding {
-	f := phases.Finding{What: d.What(), Why: why(d), Node: d.Node, Thing: d.Thing}
-	own, mend := d.Fix, nodeinfo.Here.Run("", repair)
+func Finding(d nodeinfo.Damage, repair string) faults.Finding {
+	f := faults.Finding{What: d.What(), Why: why(d), Node: d.Node, Thing: d.Thing}
+	own, mend := d.Fix, faults.Here.Run("", repair)
 	if strings.HasPrefix(repair, "hactl cluster ") {
-		mend.Place = nodeinfo.Operator
+		mend.Place = faults.Operator
 	}
 	switch {
 	case len(d.Remedies) == 0:
@@ -78,7 +78,7 @@ const consequence = "this follows from the damage above"
 func (s *Status) Explain(damage []nodeinfo.Damage, repair string) {
 	earlier := s.Damage
 	rest := s.Findings[min(len(earlier), len(s.Findings)):]
-	s.Damage, s.Findings = damage, []phases.Finding{}
+	s.Damage, s.Findings = damage, []faults.Finding{}
 	for _, d := range damage {
 		s.Findings = append(s.Findings, Finding(d, repair))
 	}

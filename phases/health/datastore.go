@@ -5,9 +5,8 @@ import (
 	"path"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // Datastore is what a cluster has instead of etcd, as this control plane reaches it.
@@ -43,16 +42,16 @@ func (t *Task) datastore(ctx context.Context, kind config.DatastoreType, certDir
 }
 
 // findings are what needs attention.
-func (d *Datastore) findings() []phases.Finding {
+func (d *Datastore) findings() []faults.Finding {
 	if d == nil || d.Error == "" {
 		return nil
 	}
-	f := phases.Finding{Code: phases.DatastoreDown, What: "the datastore (" + string(d.Type) + ") does not answer: " + d.Error}.With(
-		nodeinfo.Here.Look("on this node", "journalctl -u hactl-kine -n 20"))
+	f := faults.Finding{Code: faults.DatastoreDown, What: "the datastore (" + string(d.Type) + ") does not answer: " + d.Error}.With(
+		faults.Here.Look("on this node", "journalctl -u hactl-kine -n 20"))
 	if d.Type != config.SQLite {
 		f.Fix = f.Fix.And("bring the database server back; the control planes then go on by themselves")
 	}
-	return []phases.Finding{f}
+	return []faults.Finding{f}
 }
 
 func (d *Datastore) print(p *report.Printer) {

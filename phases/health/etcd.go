@@ -13,12 +13,12 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases/internal/outage"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/outage"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/etcd/split"
+	"github.com/hactl/hactl/internal/machine/disk"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // loopbackEndpoint is where a stacked member listens in addition to its address.

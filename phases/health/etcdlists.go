@@ -4,9 +4,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdlist"
-	"github.com/hactl/hactl/phases/internal/outage"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/outage"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdlist"
 )
 
 // outdatedLists returns advice about the API servers whose list of etcd hosts is not that of the members.

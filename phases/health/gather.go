@@ -10,13 +10,13 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/controlplane/outage"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/internal/outage"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // Task is the input of Gather.
@@ -49,9 +49,9 @@ type Task struct {
 	// Rollout reads which nodes still have an earlier configuration; nil if that is not wanted.
 	Rollout func(context.Context, kube.API) *Rollout
 	// Joins returns what keeps nodes from joining; nil if that is not wanted.
-	Joins func(context.Context, kube.API) []phases.Finding
+	Joins func(context.Context, kube.API) []faults.Finding
 	// Workloads returns what keeps pods from working on the nodes; nil if that is not wanted.
-	Workloads func(context.Context, kube.API, []Node) []phases.Finding
+	Workloads func(context.Context, kube.API, []Node) []faults.Finding
 	// Holders returns who holds the addresses of the endpoint, and who could; nil if that is not wanted.
 	Holders func(context.Context, kube.API, []nodeinfo.KubeVIP) []survival.Address
 	// Cluster reads the cluster's configuration. It is called if this node's

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/survival"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // PrintDown writes the lines before the verdict: whether checks have run out of time, the hosts that do not answer,

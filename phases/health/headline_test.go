@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/controlplane/survival"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
 )
 
 func textOf(t *testing.T, s *Status) string {

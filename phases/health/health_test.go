@@ -19,12 +19,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/testing/goldentest"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
 )
 
 func TestGatherGolden(t *testing.T) {
@@ -39,7 +39,7 @@ func TestGatherGolden(t *testing.T) {
 			t.Error("the report shows the secret of a token")
 		}
 		goldentest.Check(t, "report.golden", append(data, '\n'))
-		if diff := cmp.Diff([]phases.Finding{}, health.Judge(r)); diff != "" {
+		if diff := cmp.Diff([]faults.Finding{}, health.Judge(r)); diff != "" {
 			t.Errorf("a healthy cluster needs attention: -want +got\n%s", diff)
 		}
 	})

@@ -8,13 +8,12 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/shared/nodecerts"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/certs/nodecerts"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/etcd/split"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/disk"
+	"github.com/hactl/hactl/internal/report"
 )
 
 const (
@@ -38,92 +37,92 @@ const (
 
 // Judge returns what needs attention, the most urgent first. The list is empty,
 // not nil, if nothing does.
-func Judge(r *Report) []phases.Finding {
+func Judge(r *Report) []faults.Finding {
 	if s := r.Etcd.Split; s != nil { // what the API says is only one side's view, and its advice would work against the other
-		finding := phases.Finding{Code: split.Symptom, What: s.What(), Why: s.Error()}.With(s.OnNodes()...)
-		return slices.Concat([]phases.Finding{finding}, r.expiries(), r.Services.Findings())
+		finding := faults.Finding{Code: split.Symptom, What: s.What(), Why: s.Error()}.With(s.OnNodes()...)
+		return slices.Concat([]faults.Finding{finding}, r.expiries(), r.Services.Findings())
 	}
 	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.unlisted(), r.machines(), r.planes(), r.endpointProblems(),
 		r.kubeVIPProblems(), r.workloadProblems(), r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
 	if list == nil {
-		return []phases.Finding{}
+		return []faults.Finding{}
 	}
 	return r.afterKubeVIP(list)
 }
 
 // workloadProblems leaves a pending request to the cluster's approver, which knows why it waits.
-func (r *Report) workloadProblems() []phases.Finding {
-	return slices.DeleteFunc(slices.Clone(r.workloads), func(f phases.Finding) bool {
-		same := func(other phases.Finding) bool { return other.Code == f.Code && other.Node == f.Node }
-		return f.Code == phases.ServingCertPending && slices.ContainsFunc(r.joins, same)
+func (r *Report) workloadProblems() []faults.Finding {
+	return slices.DeleteFunc(slices.Clone(r.workloads), func(f faults.Finding) bool {
+		same := func(other faults.Finding) bool { return other.Code == f.Code && other.Node == f.Node }
+		return f.Code == faults.ServingCertPending && slices.ContainsFunc(r.joins, same)
 	})
 }
 
 // etcd judges the etcd cluster as a whole.
-func (r *Report) etcd() []phases.Finding {
+func (r *Report) etcd() []faults.Finding {
 	e := &r.Etcd
-	var list []phases.Finding
-	add := func(code phases.Symptom, what string, fix ...nodeinfo.Action) {
-		list = append(list, phases.Finding{Code: code, What: what}.With(fix...))
+	var list []faults.Finding
+	add := func(code faults.Symptom, what string, fix ...faults.Action) {
+		list = append(list, faults.Finding{Code: code, What: what}.With(fix...))
 	}
 	switch {
 	case e.Error != "":
-		list = append(list, phases.Finding{Code: phases.DatastoreDown, What: "etcd cannot be reached: " + e.Error}.With(
-			nodeinfo.Here.Look("on this node", "crictl ps -a --name etcd"),
-			nodeinfo.Here.Look("then its log", "crictl logs CONTAINER")))
+		list = append(list, faults.Finding{Code: faults.DatastoreDown, What: "etcd cannot be reached: " + e.Error}.With(
+			faults.Here.Look("on this node", "crictl ps -a --name etcd"),
+			faults.Here.Look("then its log", "crictl logs CONTAINER")))
 	case e.Voters == 0:
 		return nil
 	case e.MayFail < 0:
-		add(phases.NoQuorum,
+		add(faults.NoQuorum,
 			fmt.Sprintf("etcd has no quorum: %d of %d voting members answer, %d are needed; nothing can be written", e.Answering, e.Voters, e.Quorum),
-			nodeinfo.Say("bring back the members that do not answer, or their machines: "+silent(e.Members)),
-			nodeinfo.Here.Run("if they are lost, on the machine of the member with the latest data", "hactl recover"))
+			faults.Say("bring back the members that do not answer, or their machines: "+silent(e.Members)),
+			faults.Here.Run("if they are lost, on the machine of the member with the latest data", "hactl recover"))
 	case !slices.ContainsFunc(e.Members, func(m Member) bool { return m.Role == Leader }):
-		add(phases.NoQuorum, "etcd has no leader",
-			nodeinfo.Here.Look("wait a few seconds and check again; then see the members' logs", "crictl ps -a --name etcd"))
+		add(faults.NoQuorum, "etcd has no leader",
+			faults.Here.Look("wait a few seconds and check again; then see the members' logs", "crictl ps -a --name etcd"))
 	}
 	list = append(list, e.LinkFindings()...)
 	for _, m := range e.Members {
 		list = append(list, r.member(m)...)
 	}
 	if what, fix := e.space(); what != "" {
-		add(phases.DatabaseLarge, what, fix...)
+		add(faults.DatabaseLarge, what, fix...)
 	}
 	if e.Voters == 2 && e.MayFail >= 0 {
-		add(phases.TwoMembers, "with two voting members, the failure of either stops etcd, which is worse than a single member",
-			nodeinfo.Here.Run("add a third control plane; for its join command", "hactl token create --control-plane"))
+		add(faults.TwoMembers, "with two voting members, the failure of either stops etcd, which is worse than a single member",
+			faults.Here.Run("add a third control plane; for its join command", "hactl token create --control-plane"))
 	}
 	return list
 }
 
 // member judges one member.
-func (r *Report) member(m Member) (list []phases.Finding) {
-	add := func(code phases.Symptom, what string, fix ...nodeinfo.Action) {
-		list = append(list, phases.Finding{Code: code, Node: m.Name, What: what}.With(fix...))
+func (r *Report) member(m Member) (list []faults.Finding) {
+	add := func(code faults.Symptom, what string, fix ...faults.Action) {
+		list = append(list, faults.Finding{Code: code, Node: m.Name, What: what}.With(fix...))
 	}
 	name := "etcd member " + m.Title()
 	for _, a := range m.Alarms {
-		add(phases.MemberAlarm, name+" raises the alarm "+a, alarmFix(a, m))
+		add(faults.MemberAlarm, name+" raises the alarm "+a, alarmFix(a, m))
 	}
 	switch {
 	case m.Error != "" && r.Etcd.External && m.Role != Learner && !r.hasNode(m):
 		// A member on a node is reported with the node.
-		add(phases.MemberDown, fmt.Sprintf("etcd host %s does not answer", m.Title()),
-			nodeinfo.RunOn(r.Etcd.firstAnswering(), "bring the machine back, or its etcd; on another etcd host", "hactl etcd status"),
-			nodeinfo.AnyEtcdHost.Run("if the machine is gone for good, on another etcd host", "hactl etcd remove "+m.Title()).
+		add(faults.MemberDown, fmt.Sprintf("etcd host %s does not answer", m.Title()),
+			faults.RunOn(r.Etcd.firstAnswering(), "bring the machine back, or its etcd; on another etcd host", "hactl etcd status"),
+			faults.AnyEtcdHost.Run("if the machine is gone for good, on another etcd host", "hactl etcd remove "+m.Title()).
 				GivingUp(m.Title()))
 	case m.Role == Learner:
-		add(phases.MemberLearns, name+" has no vote yet: its node has not finished joining",
-			nodeinfo.Say("wait for the join to end, or run it again"),
-			nodeinfo.RemoveLost("if the join was abandoned", m.Title()))
+		add(faults.MemberLearns, name+" has no vote yet: its node has not finished joining",
+			faults.Say("wait for the join to end, or run it again"),
+			faults.RemoveLost("if the join was abandoned", m.Title()))
 	case m.Lag > muchLag:
-		add(phases.MemberLags, fmt.Sprintf("%s is %d entries behind the leader", name, m.Lag),
-			nodeinfo.Say("check the disk and the network of "+m.Title()))
+		add(faults.MemberLags, fmt.Sprintf("%s is %d entries behind the leader", name, m.Lag),
+			faults.Say("check the disk and the network of "+m.Title()))
 	case !r.Etcd.External && len(r.Nodes.Items) > 0 && !r.hasNode(m):
-		add(phases.MemberStray, name+" does not belong to a node of the cluster",
-			nodeinfo.RunOn(m.Title(), "if only its Node was deleted, on its machine", restoreNode),
-			nodeinfo.RemoveLost("if its machine is gone for good", m.Title()),
-			nodeinfo.Here.Run("if etcd is moving to or from etcd hosts, finish that", "hactl etcd move --help"))
+		add(faults.MemberStray, name+" does not belong to a node of the cluster",
+			faults.RunOn(m.Title(), "if only its Node was deleted, on its machine", restoreNode),
+			faults.RemoveLost("if its machine is gone for good", m.Title()),
+			faults.Here.Run("if etcd is moving to or from etcd hosts, finish that", "hactl etcd move --help"))
 	}
 	return list
 }
@@ -134,21 +133,21 @@ func (r *Report) member(m Member) (list []phases.Finding) {
 // staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go).
 func AlarmFix(alarm string, m Member) []string { return []string{alarmFix(alarm, m).String()} }
 
-func alarmFix(alarm string, m Member) nodeinfo.Action {
+func alarmFix(alarm string, m Member) faults.Action {
 	if alarm == etcd.NoSpace {
-		return nodeinfo.Here.Run("free space on all members and disarm the alarm", "hactl etcd alarm disarm")
+		return faults.Here.Run("free space on all members and disarm the alarm", "hactl etcd alarm disarm")
 	}
-	return nodeinfo.RunOn(m.Title(), "give the member new data, on its machine", "hactl etcd member replace "+m.Title())
+	return faults.RunOn(m.Title(), "give the member new data, on its machine", "hactl etcd member replace "+m.Title())
 }
 
 // Space returns what is wrong with the size of the largest database, and how to fix it;
 // "" if nothing is. An alarm says it better.
 func (e *Etcd) Space() (what string, fix []string) {
 	what, actions := e.space()
-	return what, nodeinfo.Fixes(actions).Texts()
+	return what, faults.Fixes(actions).Texts()
 }
 
-func (e *Etcd) space() (what string, fix []nodeinfo.Action) {
+func (e *Etcd) space() (what string, fix []faults.Action) {
 	var m Member
 	for _, other := range e.Members {
 		if len(other.Alarms) > 0 {
@@ -158,17 +157,17 @@ func (e *Etcd) space() (what string, fix []nodeinfo.Action) {
 			m = other
 		}
 	}
-	defrag := nodeinfo.Here.Run("give free space back", "hactl etcd defrag")
+	defrag := faults.Here.Run("give free space back", "hactl etcd defrag")
 	switch {
 	case m.Quota > 0 && m.Size*100 > m.Quota*muchQuota:
 		return fmt.Sprintf("the database of etcd member %s has reached %s of its quota of %s; a full one accepts no writes",
 				m.Title(), percent(m.Size, m.Quota), report.Size(m.Quota)),
-			[]nodeinfo.Action{
-				defrag, nodeinfo.Say("if that is not enough, delete what is not needed, or raise --quota-backend-bytes of every member"),
+			[]faults.Action{
+				defrag, faults.Say("if that is not enough, delete what is not needed, or raise --quota-backend-bytes of every member"),
 			}
 	case m.Size > muchSize && (m.Size-m.InUse)*100 > m.Size*muchFree:
 		return fmt.Sprintf("%s of the database of etcd member %s is free, of %s", percent(m.Size-m.InUse, m.Size), m.Title(), report.Size(m.Size)),
-			[]nodeinfo.Action{defrag}
+			[]faults.Action{defrag}
 	}
 	return "", nil
 }
@@ -204,46 +203,46 @@ func silent(members []Member) string {
 }
 
 // unlisted says why the nodes cannot be listed.
-func (r *Report) unlisted() []phases.Finding {
+func (r *Report) unlisted() []faults.Finding {
 	if r.Nodes.Error == "" {
 		return nil
 	}
-	fix := []nodeinfo.Action{
-		nodeinfo.Here.Look("check whether the API server of this node runs", "crictl ps -a --name kube-apiserver").
+	fix := []faults.Action{
+		faults.Here.Look("check whether the API server of this node runs", "crictl ps -a --name kube-apiserver").
 			Then("and whether etcd has a quorum (see above)"),
 	}
-	f := phases.Finding{Code: phases.APIDown, What: "the nodes cannot be listed: " + r.Nodes.Error}
+	f := faults.Finding{Code: faults.APIDown, What: "the nodes cannot be listed: " + r.Nodes.Error}
 	if r.Nodes.Forbidden {
-		f.Code = phases.APIForbidden
-		fix = []nodeinfo.Action{nodeinfo.Here.Run("the API works, but refuses this user; if that is an administrator, restore the binding",
+		f.Code = faults.APIForbidden
+		fix = []faults.Action{faults.Here.Run("the API works, but refuses this user; if that is an administrator, restore the binding",
 			"hactl node repair")}
 	}
-	return []phases.Finding{f.With(fix...)}
+	return []faults.Finding{f.With(fix...)}
 }
 
 // endpointProblems judges the control-plane endpoint.
-func (r *Report) endpointProblems() []phases.Finding {
+func (r *Report) endpointProblems() []faults.Finding {
 	s := r.probedEndpoint()
 	if s.State == "" || s.State == OK {
 		return nil
 	}
 	f := endpointDown(s)
 	if blamed, is := r.blameKubeVIP(f, s); is {
-		return []phases.Finding{blamed}
+		return []faults.Finding{blamed}
 	}
-	fix := nodeinfo.Say(endpointFix(s))
+	fix := faults.Say(endpointFix(s))
 	if fix.Text == "" {
-		fix = nodeinfo.Here.Look("query it", "curl -k "+s.URL+"/readyz?verbose")
+		fix = faults.Here.Look("query it", "curl -k "+s.URL+"/readyz?verbose")
 	}
 	f = f.With(fix)
 	if s.State == Timeout || s.State == Unreachable { // no picture shows the address of a host that has left
-		f = f.With(nodeinfo.Say("if the host that had its address is gone, " + survival.LostEndpointFix))
+		f = f.With(faults.Say("if the host that had its address is gone, " + survival.LostEndpointFix))
 	}
-	return []phases.Finding{f}
+	return []faults.Finding{f}
 }
 
-func endpointDown(s APIServer) phases.Finding {
-	return phases.Finding{Code: phases.EndpointDown, What: fmt.Sprintf("the control-plane endpoint %s: %s", s.URL, s.State)}
+func endpointDown(s APIServer) faults.Finding {
+	return faults.Finding{Code: faults.EndpointDown, What: fmt.Sprintf("the control-plane endpoint %s: %s", s.URL, s.State)}
 }
 
 // endpointFix returns "" if the state does not show the cause.
@@ -267,35 +266,35 @@ func endpointFix(s APIServer) string {
 }
 
 // expiries judges the certificates of this node.
-func (r *Report) expiries() []phases.Finding {
-	var list []phases.Finding
+func (r *Report) expiries() []faults.Finding {
+	var list []faults.Finding
 	for _, c := range r.Certificates.Items {
 		if code, what := r.expiry(c); what != "" {
-			list = append(list, phases.Finding{Code: code, What: what, Node: r.Node, Thing: c.Path}.With(c.RenewalActions()...))
+			list = append(list, faults.Finding{Code: code, What: what, Node: r.Node, Thing: c.Path}.With(c.RenewalActions()...))
 		}
 	}
 	return list
 }
 
-func (r *Report) expiry(c nodecerts.Certificate) (_ phases.Symptom, what string) {
+func (r *Report) expiry(c nodecerts.Certificate) (_ faults.Symptom, what string) {
 	if c.Error != "" {
-		return phases.CertUnusable, c.Path + " cannot be used: " + c.Error
+		return faults.CertUnusable, c.Path + " cannot be used: " + c.Error
 	}
 	if wrong := c.Validity(r.At); wrong != "" {
-		return phases.CertUnusable, c.Path + " " + wrong
+		return faults.CertUnusable, c.Path + " " + wrong
 	}
 	soon := soonLeaf
 	if c.Authority {
 		soon = soonCA
 	}
 	if left := c.Expires.Sub(r.At); left < min(soon, c.Expires.Sub(*c.Begins)/10) {
-		return phases.CertExpiring, fmt.Sprintf("%s expires in %s, at %s", c.Path, span(left), c.Expires.Format(time.RFC3339))
+		return faults.CertExpiring, fmt.Sprintf("%s expires in %s, at %s", c.Path, span(left), c.Expires.Format(time.RFC3339))
 	}
 	return "", ""
 }
 
 // clocks judges the clock that differs most from this node's.
-func (r *Report) clocks() []phases.Finding {
+func (r *Report) clocks() []faults.Finding {
 	var worst APIServer
 	most := 0
 	for _, s := range r.APIServers.Items {
@@ -308,15 +307,15 @@ func (r *Report) clocks() []phases.Finding {
 	if most <= muchSkew {
 		return nil
 	}
-	return []phases.Finding{phases.Finding{
-		Code: phases.ClockSkew,
+	return []faults.Finding{faults.Finding{
+		Code: faults.ClockSkew,
 		What: fmt.Sprintf("the clock of %s is %d s from this node's: certificates and tokens are checked by both clocks", worst.Title(), most),
 	}.With(
-		nodeinfo.EachControlPlane.Run("synchronize all nodes with the same time servers; on both", "timedatectl"))}
+		faults.EachControlPlane.Run("synchronize all nodes with the same time servers; on both", "timedatectl"))}
 }
 
 // versions reports an upgrade that is under way.
-func (r *Report) versions() []phases.Finding {
+func (r *Report) versions() []faults.Finding {
 	nodes := map[string][]string{}
 	for _, s := range r.APIServers.Items {
 		if s.Version != "" {
@@ -330,10 +329,10 @@ func (r *Report) versions() []phases.Finding {
 	for _, v := range slices.Sorted(maps.Keys(nodes)) {
 		list = append(list, v+" on "+strings.Join(nodes[v], ", "))
 	}
-	return []phases.Finding{phases.Finding{
-		Code: phases.VersionSkew, What: "the API servers have different versions: " + strings.Join(list, "; "),
+	return []faults.Finding{faults.Finding{
+		Code: faults.VersionSkew, What: "the API servers have different versions: " + strings.Join(list, "; "),
 	}.With(
-		nodeinfo.EachControlPlane.Run("complete the upgrade, on one control plane after the other", "hactl upgrade node"))}
+		faults.EachControlPlane.Run("complete the upgrade, on one control plane after the other", "hactl upgrade node"))}
 }
 
 // Advice returns a hint about the number of members that needs no attention now,

@@ -9,12 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/holders"
-	"github.com/hactl/hactl/internal/kubevip"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/lb/holders"
+	"github.com/hactl/hactl/internal/lb/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/report"
 )
 
 const kubeVIPHelp = "hactl help cluster.md kube-vip"
@@ -65,7 +65,7 @@ func (r *Report) withoutKubeVIP() (names []string) {
 }
 
 // kubeVIPProblems finds what keeps the endpoint's address from moving to another host.
-func (r *Report) kubeVIPProblems() (findings []phases.Finding) {
+func (r *Report) kubeVIPProblems() (findings []faults.Finding) {
 	list := r.endpointHolders()
 	able := slices.DeleteFunc(slices.Clone(list), func(k nodeinfo.KubeVIP) bool { return !r.canHold(k) })
 	why := ""
@@ -74,14 +74,14 @@ func (r *Report) kubeVIPProblems() (findings []phases.Finding) {
 	}
 	for _, k := range list {
 		if !k.Works && k.State != string(kubevip.Starting) {
-			f := phases.Finding{What: kubevip.Name + " on " + k.Node + ": " + k.State, Why: why, Node: k.Node, Thing: kubevip.Name}
-			f.Code = phases.KubeVIPFailing
+			f := faults.Finding{What: kubevip.Name + " on " + k.Node + ": " + k.State, Why: why, Node: k.Node, Thing: kubevip.Name}
+			f.Code = faults.KubeVIPFailing
 			findings = append(findings, f.With(lookAtKubeVIP(k)))
 		}
 	}
 	if lacking := r.withoutKubeVIP(); len(lacking) > 0 && len(able) < 2 {
-		f := phases.Finding{What: kubevip.Name + " is missing on " + report.Names(lacking, report.Most), Why: why, Thing: kubevip.Name}
-		f.Code = phases.KubeVIPMissing
+		f := faults.Finding{What: kubevip.Name + " is missing on " + report.Names(lacking, report.Most), Why: why, Thing: kubevip.Name}
+		f.Code = faults.KubeVIPMissing
 		findings = append(findings, f.With(addKubeVIP()))
 	}
 	return findings
@@ -90,7 +90,7 @@ func (r *Report) kubeVIPProblems() (findings []phases.Finding) {
 // kubeVIPAdvice names the control planes without it, unless a finding does.
 func (r *Report) kubeVIPAdvice() []string {
 	lacking := r.withoutKubeVIP()
-	isAboutLack := func(f phases.Finding) bool { return f.Node == "" }
+	isAboutLack := func(f faults.Finding) bool { return f.Node == "" }
 	if len(lacking) == 0 || slices.ContainsFunc(r.kubeVIPProblems(), isAboutLack) {
 		return nil
 	}
@@ -98,23 +98,23 @@ func (r *Report) kubeVIPAdvice() []string {
 		kubevip.Name, report.Names(lacking, report.Most), kubeVIPHelp)}
 }
 
-func addKubeVIP() nodeinfo.Action {
-	return nodeinfo.Say("put its manifest into " + config.ManifestsDir + " on each control plane; see: " + kubeVIPHelp)
+func addKubeVIP() faults.Action {
+	return faults.Say("put its manifest into " + config.ManifestsDir + " on each control plane; see: " + kubeVIPHelp)
 }
 
-func lookAtKubeVIP(k nodeinfo.KubeVIP) nodeinfo.Action {
+func lookAtKubeVIP(k nodeinfo.KubeVIP) faults.Action {
 	if k.State == string(kubevip.Stopped) {
-		return nodeinfo.LookOn(k.Node, "see why the kubelet does not start it, on "+k.Node, "journalctl -n 50 -u kubelet")
+		return faults.LookOn(k.Node, "see why the kubelet does not start it, on "+k.Node, "journalctl -n 50 -u kubelet")
 	}
 	name := kubevip.Name
 	if len(validation.IsDNS1123Label(k.Container)) == 0 {
 		name = k.Container
 	}
-	return nodeinfo.LookOn(k.Node, "read its log, on "+k.Node, "sh -c 'tail -n 20 /var/log/pods/*/"+name+"/*.log'")
+	return faults.LookOn(k.Node, "read its log, on "+k.Node, "sh -c 'tail -n 20 /var/log/pods/*/"+name+"/*.log'")
 }
 
 // blameKubeVIP gives a dead endpoint its cause if that is kube-vip, and reports whether it is.
-func (r *Report) blameKubeVIP(f phases.Finding, s APIServer) (phases.Finding, bool) {
+func (r *Report) blameKubeVIP(f faults.Finding, s APIServer) (faults.Finding, bool) {
 	if s.State != Timeout && s.State != Unreachable && s.State != Refused { // something answers there
 		return f, false
 	}
@@ -125,7 +125,7 @@ func (r *Report) blameKubeVIP(f phases.Finding, s APIServer) (phases.Finding, bo
 	switch {
 	case len(list) == 0 && r.hadKubeVIP:
 		f.Why = "a Lease shows that " + kubevip.Name + " has held an address of this API, but no control plane runs it now"
-		otherwise := nodeinfo.Say("if something else serves the endpoint by now, check that instead")
+		otherwise := faults.Say("if something else serves the endpoint by now, check that instead")
 		return f.With(addKubeVIP(), otherwise), true
 	case len(list) == 0:
 		return f, false
@@ -137,13 +137,13 @@ func (r *Report) blameKubeVIP(f phases.Finding, s APIServer) (phases.Finding, bo
 		return f.With(lookAtKubeVIP(list[able])), true
 	}
 	f.Why = kubevip.Name + " should have this address on " + list[holder].Node
-	network := nodeinfo.Say("check that its interface is on this network, and that no firewall drops the packets")
+	network := faults.Say("check that its interface is on this network, and that no firewall drops the packets")
 	return f.With(lookAtKubeVIP(list[holder]), network), true
 }
 
 // afterKubeVIP puts an endpoint that kube-vip has lost first, because the kubelets of workers depend on it.
-func (r *Report) afterKubeVIP(list []phases.Finding) []phases.Finding {
-	i := slices.IndexFunc(list, func(f phases.Finding) bool { return f.Code == phases.EndpointDown && f.Thing == kubevip.Name })
+func (r *Report) afterKubeVIP(list []faults.Finding) []faults.Finding {
+	i := slices.IndexFunc(list, func(f faults.Finding) bool { return f.Code == faults.EndpointDown && f.Thing == kubevip.Name })
 	if i < 0 || r.Nodes.Error != "" {
 		return list
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // DefaultTimeout is how long a report may take unless the Task says otherwise.
@@ -64,7 +64,7 @@ func (r *Report) hasSlowMember() bool {
 }
 
 // waitLonger is the advice for a report that more time may change.
-func (r *Report) waitLonger(reason string) nodeinfo.Action {
+func (r *Report) waitLonger(reason string) faults.Action {
 	longer := 10 * cmp.Or(r.timeout, DefaultTimeout)
-	return nodeinfo.Here.Run(reason+", wait longer", fmt.Sprintf("hactl status --timeout %.0fs", longer.Seconds()))
+	return faults.Here.Run(reason+", wait longer", fmt.Sprintf("hactl status --timeout %.0fs", longer.Seconds()))
 }

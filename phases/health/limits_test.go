@@ -10,8 +10,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/kube"
 )
 
 // pause waits like a server that needs five seconds.

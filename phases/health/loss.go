@@ -4,10 +4,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // Predict adds what the loss of each node would cost besides the API, which Weigh adds. NodeDNS must be set before.
@@ -167,18 +168,18 @@ func (r *Status) MarkDown(host string, e nodeinfo.Exposure) {
 	down := nodeinfo.DownHost{Host: host, Held: e.Held, Unmanaged: e.Unmanaged}
 	if len(e.Held) > 0 {
 		const taint = " node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
-		down.Fix = nodeinfo.Offer(
-			nodeinfo.AnyControlPlane.Run("only once "+host+" is switched off, or its volumes can be damaged", "kubectl taint node "+host+taint),
-			nodeinfo.AnyControlPlane.Run("when it is back", "kubectl taint node "+host+taint+"-"))
+		down.Fix = faults.Offer(
+			faults.AnyControlPlane.Run("only once "+host+" is switched off, or its volumes can be damaged", "kubectl taint node "+host+taint),
+			faults.AnyControlPlane.Run("when it is back", "kubectl taint node "+host+taint+"-"))
 	}
 	r.Down = append(r.Down, down)
-	runsThere := func(a nodeinfo.Action) bool { return a.Place == nodeinfo.OnHost && a.Host == host }
+	runsThere := func(a faults.Action) bool { return a.Place == faults.OnHost && a.Host == host }
 	for i, f := range r.Findings {
 		fixes := slices.Clone(f.Fix)
 		if !slices.ContainsFunc(fixes, runsThere) {
 			continue
 		}
-		bringBack := nodeinfo.Say("check the power and the network of " + host)
+		bringBack := faults.Say("check the power and the network of " + host)
 		r.Findings[i].Fix = slices.Insert(slices.DeleteFunc(fixes, runsThere), 0, bringBack)
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 func threeReadyNodes() *Status {
@@ -48,9 +48,9 @@ func TestPredict(t *testing.T) {
 
 func TestAHostThatIsDownGetsNoCommand(t *testing.T) {
 	s := threeReadyNodes()
-	there := nodeinfo.Here.Run("see why", "journalctl -u kubelet")
-	there.Place, there.Host = nodeinfo.OnHost, "b"
-	s.Findings, s.Needed = []phases.Finding{phases.Finding{What: "b is not ready"}.With(there)}, []NeededHost{{Host: "a"}, {Host: "c"}}
+	there := faults.Here.Run("see why", "journalctl -u kubelet")
+	there.Place, there.Host = faults.OnHost, "b"
+	s.Findings, s.Needed = []faults.Finding{faults.Finding{What: "b is not ready"}.With(there)}, []NeededHost{{Host: "a"}, {Host: "c"}}
 	s.MarkDown("b", nodeinfo.Exposure{Held: []string{"shop/db-0"}})
 	var out strings.Builder
 	if err := s.Text(&out); err != nil {

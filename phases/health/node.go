@@ -11,12 +11,12 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodecerts"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/certs/nodecerts"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 

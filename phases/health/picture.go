@@ -3,10 +3,9 @@ package health
 import (
 	"slices"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // NeededHost is a host without which the API does not work, or may not.
@@ -141,14 +140,14 @@ func (h NeededHost) String() string {
 }
 
 // LinkFindings names the members that run, but cannot reach each other.
-func (e *Etcd) LinkFindings() (list []phases.Finding) {
+func (e *Etcd) LinkFindings() (list []faults.Finding) {
 	for _, link := range e.Picture().BrokenLinks() {
 		list = append(list, linkFinding(link))
 	}
 	return list
 }
 
-func linkFinding(link survival.Link) phases.Finding {
-	f := phases.Finding{Code: phases.LinkBroken, What: "etcd members " + link.String(), Why: "etcd can lose its quorum although enough members run"}
-	return f.With(nodeinfo.Say(link.Fix()))
+func linkFinding(link survival.Link) faults.Finding {
+	f := faults.Finding{Code: faults.LinkBroken, What: "etcd members " + link.String(), Why: "etcd can lose its quorum although enough members run"}
+	return f.With(faults.Say(link.Fix()))
 }

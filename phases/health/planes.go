@@ -4,8 +4,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/faults"
 )
 
 // restoreNode registers a control plane's Node again, with its role and identity. Unlike a whole
@@ -15,14 +14,14 @@ const restoreNode = "hactl init phase mark-control-plane && hactl init phase reg
 // planes finds control planes that the cluster does not know as such. A kubelet registers a
 // deleted Node again when it restarts, but cannot give it the role. Without stacked etcd, only
 // this node is checked.
-func (r *Report) planes() (list []phases.Finding) {
+func (r *Report) planes() (list []faults.Finding) {
 	if r.Nodes.Error != "" {
 		return nil
 	}
 	add := func(name, what string) {
-		list = append(list, phases.Finding{Code: phases.RoleLost, Node: name, What: name + " runs a control plane, but " + what}.With(
-			nodeinfo.RunOn(name, "on "+name, restoreNode),
-			nodeinfo.Say("if its init or join was interrupted, run that again instead")))
+		list = append(list, faults.Finding{Code: faults.RoleLost, Node: name, What: name + " runs a control plane, but " + what}.With(
+			faults.RunOn(name, "on "+name, restoreNode),
+			faults.Say("if its init or join was interrupted, run that again instead")))
 	}
 	const unmarked = "its Node lacks the label " + config.ControlPlaneRole + ", so it counts as a worker"
 	if !r.Etcd.External && len(r.Etcd.Members) > 0 && len(r.Nodes.Items) > 0 {

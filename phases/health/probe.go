@@ -22,8 +22,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases/internal/outage"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/outage"
+	"github.com/hactl/hactl/internal/controlplane/roster"
 )
 
 // Answer is the answer of an API server.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hactl/hactl/internal/porttest"
+	"github.com/hactl/hactl/internal/testing/porttest"
 	"github.com/hactl/hactl/phases/health"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
 )
 
 // Record is one of several addresses of the endpoint's name, with the result of a query there.

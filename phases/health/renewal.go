@@ -4,9 +4,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // Renewal is the timer that renews the certificates of this node.
@@ -51,11 +50,11 @@ func (r *Renewal) Print(p *report.Printer) {
 }
 
 // renewal judges the last run of the timer.
-func (r *Report) renewal() []phases.Finding {
+func (r *Report) renewal() []faults.Finding {
 	if r.Renewal == nil || r.Renewal.Error == "" {
 		return nil
 	}
-	return []phases.Finding{phases.Finding{Code: phases.RenewalFailed, What: "the last renewal of certificates failed: " + r.Renewal.Error}.With(
-		nodeinfo.Here.Run("run it again", "hactl certs auto run"),
-		nodeinfo.Here.Look("see what it did", "journalctl -u hactl-certs"))}
+	return []faults.Finding{faults.Finding{Code: faults.RenewalFailed, What: "the last renewal of certificates failed: " + r.Renewal.Error}.With(
+		faults.Here.Run("run it again", "hactl certs auto run"),
+		faults.Here.Look("see what it did", "journalctl -u hactl-certs"))}
 }

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/certs/nodecerts"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/etcd/split"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodecerts"
 )
 
 // Report is the state of a cluster at one moment. A part that could not be fetched
@@ -50,8 +50,8 @@ type Report struct {
 	// Incomplete says that a part is missing because time ran out.
 	Incomplete bool `json:"incomplete,omitempty"`
 
-	joins     []phases.Finding // what keeps nodes from joining
-	workloads []phases.Finding
+	joins     []faults.Finding // what keeps nodes from joining
+	workloads []faults.Finding
 	timeout   time.Duration // that of the Task
 	// hadKubeVIP says that only its Lease is left, and kubeVIPLate that time has run out.
 	hadKubeVIP, kubeVIPLate bool

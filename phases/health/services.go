@@ -8,12 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hactl/hactl/internal/jobstatus"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/jobstatus"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // ServiceState is the condition of a service.
@@ -35,7 +34,7 @@ type Service struct {
 	Program string       `json:"program"`
 	State   ServiceState `json:"state"`
 	// Problem is nil in state ServiceOK.
-	Problem *phases.Finding `json:"problem,omitempty"`
+	Problem *faults.Finding `json:"problem,omitempty"`
 	// Outdated says that it does not run a copy of the hactl that reports it.
 	Outdated bool `json:"outdated,omitempty"`
 }
@@ -72,31 +71,31 @@ func (c ServiceCheck) Read(ctx context.Context) (Services, error) {
 	return list, nil
 }
 
-func (c ServiceCheck) judge(ctx context.Context, o units.Own) (ServiceState, *phases.Finding) {
-	problem := func(what string, fix ...nodeinfo.Action) *phases.Finding {
-		f := phases.Finding{Code: phases.ServiceFailing, What: o.Name + " " + what, Thing: o.Name}.With(fix...)
+func (c ServiceCheck) judge(ctx context.Context, o units.Own) (ServiceState, *faults.Finding) {
+	problem := func(what string, fix ...faults.Action) *faults.Finding {
+		f := faults.Finding{Code: faults.ServiceFailing, What: o.Name + " " + what, Thing: o.Name}.With(fix...)
 		return &f
 	}
 	switch err := units.RootOnly(ctx, c.Host, o.Program); {
 	case errors.Is(err, fs.ErrNotExist):
-		return ServiceFailed, problem("cannot start: "+o.Program+" does not exist", nodeinfo.Here.Run("", "hactl services update"))
+		return ServiceFailed, problem("cannot start: "+o.Program+" does not exist", faults.Here.Run("", "hactl services update"))
 	case err != nil && ctx.Err() == nil:
-		return ServiceUnsafe, problem("runs "+o.Program+" as root, but "+err.Error(), nodeinfo.Here.Run("", "hactl services update"))
+		return ServiceUnsafe, problem("runs "+o.Program+" as root, but "+err.Error(), faults.Here.Run("", "hactl services update"))
 	}
 	unit := cmp.Or(o.Trigger, o.Name)
 	service, serviceErr := c.Host.Services().Status(ctx, o.Name)
 	active, activeErr := c.Host.Services().Status(ctx, unit)
-	log := nodeinfo.Here.Look("see why", "journalctl -u "+o.Name+" -n 50")
-	retry := nodeinfo.Here.Run("then run it again", "systemctl restart "+o.Name)
+	log := faults.Here.Look("see why", "journalctl -u "+o.Name+" -n 50")
+	retry := faults.Here.Run("then run it again", "systemctl restart "+o.Name)
 	switch err := cmp.Or(serviceErr, activeErr); {
 	case err != nil:
-		return ServiceUnknown, problem("cannot be checked: "+err.Error(), nodeinfo.Here.Look("", "systemctl status "+o.Name))
+		return ServiceUnknown, problem("cannot be checked: "+err.Error(), faults.Here.Look("", "systemctl status "+o.Name))
 	case service.Failed:
 		return ServiceFailed, problem("has failed", log, retry)
 	case !active.Active:
-		return ServiceStopped, problem("is stopped", nodeinfo.Here.Run("", "systemctl enable --now "+unit))
+		return ServiceStopped, problem("is stopped", faults.Here.Run("", "systemctl enable --now "+unit))
 	case !active.Enabled:
-		return ServiceStopped, problem("will not run after a reboot", nodeinfo.Here.Run("", "systemctl enable "+unit))
+		return ServiceStopped, problem("will not run after a reboot", faults.Here.Run("", "systemctl enable "+unit))
 	}
 	if o.Trigger == "" {
 		if f := jobstatus.Read(ctx, c.Host, o.Name); f != nil {
@@ -132,7 +131,7 @@ func (c ServiceCheck) overdue(ctx context.Context, o units.Own, started time.Tim
 }
 
 // Findings returns what needs attention.
-func (list Services) Findings() (found []phases.Finding) {
+func (list Services) Findings() (found []faults.Finding) {
 	for _, s := range list {
 		if s.Problem != nil {
 			found = append(found, *s.Problem)

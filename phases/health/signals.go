@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // foreignCordons returns the nodes that someone other than hactl has cordoned.
@@ -25,7 +26,7 @@ func (r *Status) adviseOfCordons() {
 		return
 	}
 	text := "cordoned, and not by hactl: " + report.Names(names, report.Most) + "; to let " + names[0] + " take pods again"
-	r.Advise(nodeinfo.AnyControlPlane.Run(text, "kubectl uncordon "+names[0]))
+	r.Advise(faults.AnyControlPlane.Run(text, "kubectl uncordon "+names[0]))
 }
 
 // AddUnready advises of the workloads that have no ready pod. They are their owners' business, so they need no attention.

@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // Snapshots are those that the control planes save on a schedule.
@@ -72,25 +71,25 @@ func (s *Snapshots) Print(p *report.Printer, now time.Time) {
 }
 
 // snapshots judges the age of the latest snapshot, and the latest rehearsal of a restore.
-func (r *Report) snapshots() (list []phases.Finding) {
+func (r *Report) snapshots() (list []faults.Finding) {
 	if r.Snapshots == nil {
 		return nil
 	}
 	if s := r.Snapshots; s.Verified != nil && s.Problem != "" {
-		list = append(list, phases.Finding{
-			Code: phases.RestoreFailed,
+		list = append(list, faults.Finding{
+			Code: faults.RestoreFailed,
 			What: fmt.Sprintf("a snapshot that %q has saved could not be restored: %s", s.VerifiedOn, textfile.Foreign(s.Problem)),
 		}.With(
-			nodeinfo.LookOn(s.VerifiedOn, "on that node", "journalctl -u hactl-snapshots"),
-			nodeinfo.Say("correct what is wrong there; the next scheduled snapshot is verified, too")))
+			faults.LookOn(s.VerifiedOn, "on that node", "journalctl -u hactl-snapshots"),
+			faults.Say("correct what is wrong there; the next scheduled snapshot is verified, too")))
 	}
 	if s := r.Snapshots; !s.isOverdue(r.At) || s.AwaitsFirst || s.Hindrance != "" {
 		return list
 	}
 	every := r.Snapshots.period()
-	f := phases.Finding{Code: phases.SnapshotOverdue, What: "snapshots are scheduled, but there is none"}.With(
-		nodeinfo.EachControlPlane.Look("see why on each control plane", "journalctl -u hactl-snapshots"),
-		nodeinfo.Here.Run("save one now, on one of them", "systemctl start hactl-snapshots"))
+	f := faults.Finding{Code: faults.SnapshotOverdue, What: "snapshots are scheduled, but there is none"}.With(
+		faults.EachControlPlane.Look("see why on each control plane", "journalctl -u hactl-snapshots"),
+		faults.Here.Run("save one now, on one of them", "systemctl start hactl-snapshots"))
 	if latest := r.Snapshots.Latest; latest != nil {
 		f.What = fmt.Sprintf("the latest snapshot is %s old, although one is scheduled every %s", span(r.At.Sub(*latest)), span(every))
 	}

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/certs/nodecerts"
+	"github.com/hactl/hactl/internal/controlplane/survival"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/nodecerts"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // Status is how a cluster is, and what of it needs attention.
@@ -23,11 +23,11 @@ type Status struct {
 	// Healthy says that nothing needs attention.
 	Healthy bool `json:"healthy"`
 	// Findings are what needs attention, the most urgent first.
-	Findings []phases.Finding `json:"needsAttention"`
+	Findings []faults.Finding `json:"needsAttention"`
 	// Damage are the causes that were found. Each is among the first Findings, too.
 	Damage []nodeinfo.Damage `json:"damage,omitempty"`
 	// Advice is what a person should know, though nothing is wrong.
-	Advice nodeinfo.Fixes `json:"advice,omitempty"`
+	Advice faults.Fixes `json:"advice,omitempty"`
 	// Encryption is "enabled" if hactl configures encryption at rest, "custom" if the user does.
 	Encryption string `json:"encryption,omitempty"`
 	// Origin is "hactl" if hactl has created the cluster, and "other" if another tool has.
@@ -67,13 +67,13 @@ type Status struct {
 // MarshalJSON derives the fields "advice" and "actions" from Advice.
 func (r Status) MarshalJSON() ([]byte, error) {
 	type fields Status
-	return nodeinfo.EncodeFixes(fields(r), "advice", r.Advice)
+	return faults.EncodeFixes(fields(r), "advice", r.Advice)
 }
 
 // UnmarshalJSON is the reverse of MarshalJSON.
 func (r *Status) UnmarshalJSON(data []byte) error {
 	type fields Status
-	return nodeinfo.DecodeFixes(data, (*fields)(r), &r.Advice)
+	return faults.DecodeFixes(data, (*fields)(r), &r.Advice)
 }
 
 // NewStatus judges a report.
@@ -118,14 +118,14 @@ func (r *Report) supportAdvice() []string {
 }
 
 // Advise adds lines to Advice.
-func (r *Status) Advise(list ...nodeinfo.Action) { r.Advice = r.Advice.With(list...) }
+func (r *Status) Advise(list ...faults.Action) { r.Advice = r.Advice.With(list...) }
 
 // Code is the exit code that goes with the status.
-func (r *Status) Code() phases.Code {
+func (r *Status) Code() faults.Code {
 	if r.Healthy {
 		return 0
 	}
-	return phases.CodeFailed
+	return faults.CodeFailed
 }
 
 // Text writes the verdict, and then the details.

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/survival"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // endpointAddresses is the Thing of a finding about an endpoint whose hosts are gone.
@@ -121,16 +121,16 @@ func (r *Status) blameGoneHosts() {
 		return
 	}
 	endpoint := r.probedEndpoint()
-	f := phases.Finding{Code: phases.AddressDead, What: "an address of the control-plane endpoint leads to no API server"}
+	f := faults.Finding{Code: faults.AddressDead, What: "an address of the control-plane endpoint leads to no API server"}
 	if endpoint.URL != "" && endpoint.State != OK {
 		f = endpointDown(endpoint)
 		r.deferWorkers(r.Findings, r.isDown)
 	}
 	f.Thing = endpointAddresses
 	f.Why = strings.Join(causes, "; ")
-	f = f.With(nodeinfo.Say(fix))
-	at := slices.IndexFunc(r.Findings, func(old phases.Finding) bool {
-		return old.Code == phases.EndpointDown || old.Thing == endpointAddresses
+	f = f.With(faults.Say(fix))
+	at := slices.IndexFunc(r.Findings, func(old faults.Finding) bool {
+		return old.Code == faults.EndpointDown || old.Thing == endpointAddresses
 	})
 	if at < 0 {
 		r.Findings = append(r.Findings, f)
@@ -140,11 +140,11 @@ func (r *Status) blameGoneHosts() {
 }
 
 // deferWorkers takes the advice from the findings about workers that may only lack the endpoint.
-func (r *Report) deferWorkers(list []phases.Finding, isDown func(host string) bool) {
+func (r *Report) deferWorkers(list []faults.Finding, isDown func(host string) bool) {
 	for i, f := range list {
 		isItsWorker := func(n Node) bool { return n.Name == f.Node && !n.ControlPlane() }
-		if f.Code == phases.MachineDown && slices.ContainsFunc(r.Nodes.Items, isItsWorker) && !isDown(f.Node) {
-			list[i] = phases.Finding{What: f.What, Code: f.Code, Node: f.Node, Why: "its kubelet needs the endpoint; mend that first"}
+		if f.Code == faults.MachineDown && slices.ContainsFunc(r.Nodes.Items, isItsWorker) && !isDown(f.Node) {
+			list[i] = faults.Finding{What: f.What, Code: f.Code, Node: f.Node, Why: "its kubelet needs the endpoint; mend that first"}
 		}
 	}
 }

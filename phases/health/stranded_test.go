@@ -3,8 +3,8 @@ package health
 import (
 	"testing"
 
+	"github.com/hactl/hactl/internal/controlplane/survival"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/survival"
 )
 
 func TestEndpointCallsNoReplacedHostBack(t *testing.T) {

@@ -27,10 +27,10 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/port/host/hosttest"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
 )
 
 // secret is what no report may show.

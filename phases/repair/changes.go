@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/internal/machinestate"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/machine/machinestate"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
-	"github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // mostShownEdits is how many edits of one file are evidence.
@@ -130,7 +130,7 @@ func (t *inspector) Changes(ctx context.Context) []string {
 
 // followsCluster reports whether this is a load balancer's file that hactl has written with other servers.
 func (c change) followsCluster() bool {
-	return loadbalancer.OriginOf([]byte(c.now)) == loadbalancer.Own
+	return lbfiles.OriginOf([]byte(c.now)) == lbfiles.Own
 }
 
 // earlierChanges returns the lines in which the records differ from those before them.

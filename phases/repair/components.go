@@ -17,14 +17,14 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/machine/crashlog"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/symptom"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 const (
@@ -131,9 +131,9 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 	var lines []string
 	switch {
 	case dead != nil:
-		lines = symptom.LastWords(ctx, t.Runtime, *dead)
+		lines = crashlog.LastWords(ctx, t.Runtime, *dead)
 		f.Evidence = append([]string{fmt.Sprintf("attempt %d exited with code %d", dead.Attempt+1, dead.ExitCode)}, quote(lines)...)
-		f.orElse(symptom.Hints(lines)...).orLook("read its log there", "crictl logs "+dead.ID)
+		f.orElse(crashlog.Hints(lines)...).orLook("read its log there", "crictl logs "+dead.ID)
 		if len(lines) > 0 { // it was started
 			suspects = suspects[:1]
 		}
@@ -141,7 +141,7 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 		f.Condition, f.Evidence = nodeinfo.Stopped, []string{"its container has exited, and the kubelet starts no other"}
 		f.orLook("see why, there", "journalctl -u kubelet | grep "+component)
 	case t.neverStarted(ctx, component):
-		f.Evidence = append([]string{"the kubelet creates no container for it"}, quote(symptom.Journal(ctx, t.Host, config.KubeletUnit))...)
+		f.Evidence = append([]string{"the kubelet creates no container for it"}, quote(crashlog.Journal(ctx, t.Host, config.KubeletUnit))...)
 		f.orLook("see why, there", "journalctl -u kubelet | grep "+component)
 	case t.neverServed(ctx, component):
 		f.Evidence, suspects = []string{"it runs, but its health check does not pass"}, suspects[:1]
@@ -312,7 +312,7 @@ func (t *Task) awaitComponent(ctx context.Context, component string) error {
 }
 
 // settle waits for the components that the remedies so far should have brought up.
-func (t *Task) settle(ctx context.Context, o phases.Options, left findings) {
+func (t *Task) settle(ctx context.Context, o workflow.Options, left findings) {
 	cannotStart := func(f *finding) bool { return f.Kind == nodeinfo.KindAddress }
 	if left.explain(nodeinfo.AnyPod) || len(t.components()) == 0 || slices.ContainsFunc(left, cannotStart) {
 		return

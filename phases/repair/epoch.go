@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/certs"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/etcd/membership"
 )
 
 // epoch has the versions, keys, addresses and members that a record's files were made for, each under

@@ -13,12 +13,12 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/units"
-	"github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // examineFiles returns one finding for each damaged file, or pair of certificate and key.
@@ -83,10 +83,10 @@ func (t *Task) prescribe(ctx context.Context, found *finding, f File) {
 	case f.Remedy == nodeinfo.Write, f.Remedy == nodeinfo.Issue:
 		found.with(f.Remedy, write)
 	case f.Remedy == nodeinfo.EtcdClient:
-		found.with(f.Remedy, nil).orAct(nodeinfo.Action{
-			Text: "get a new one from your etcd; on an etcd host of hactl", Command: "hactl etcd credentials export", Place: nodeinfo.AnyEtcdHost,
+		found.with(f.Remedy, nil).orAct(faults.Action{
+			Text: "get a new one from your etcd; on an etcd host of hactl", Command: "hactl etcd credentials export", Place: faults.AnyEtcdHost,
 		})
-	case f.Remedy == nodeinfo.Balance && len(loadbalancer.Servers([]byte(t.text(ctx, f.Path)))) > 0 && strings.HasSuffix(t.text(ctx, f.Path), "\n"):
+	case f.Remedy == nodeinfo.Balance && len(lbfiles.Servers([]byte(t.text(ctx, f.Path)))) > 0 && strings.HasSuffix(t.text(ctx, f.Path), "\n"):
 		found.orElse("correct the file, and repair again") // it was edited, and a new one would lose that
 	case f.Remedy != "":
 		// The command that writes it refuses a file that it does not recognize.
@@ -146,13 +146,13 @@ func (t *Task) derive(ctx context.Context, f File) []byte {
 // installShared writes a shared file, unless it is damaged or belongs to another cluster.
 func (t *Task) installShared(ctx context.Context, f File, data []byte) error {
 	if v := t.judgeData(ctx, f, data); v.condition != "" {
-		return phases.CodeUnsafe.Fault("the copy cannot be used: "+v.why, nil)
+		return faults.CodeUnsafe.Fault("the copy cannot be used: "+v.why, nil)
 	}
 	if f.Form == Authority && !t.signedHere(ctx, f, data) {
-		return phases.CodeUnsafe.Fault("the copy has signed none of this machine's certificates, so it is of another cluster", nil)
+		return faults.CodeUnsafe.Fault("the copy has signed none of this machine's certificates, so it is of another cluster", nil)
 	}
 	if key, err := certs.ParseKey([]byte(t.text(ctx, f.Partner))); err == nil && f.Form != PrivateKey && !hasKey(publicKeys(data), key) {
-		return phases.CodeUnsafe.Fault("the copy does not belong to "+f.Partner, nil)
+		return faults.CodeUnsafe.Fault("the copy does not belong to "+f.Partner, nil)
 	}
 	return t.replace(ctx, f, host.Content{Path: f.Path, Data: data})
 }

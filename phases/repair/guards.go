@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/internal/etcdmember"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 const encryptionFlag = "--encryption-provider-config="
@@ -48,7 +48,7 @@ func (t *Task) mayGoBack(ctx context.Context, reader, file, next string) error {
 			return fmt.Errorf("the cluster's data may depend on %s", edits.Quote(edits.Mask(strings.TrimLeft(setting, "=:/"))))
 		}
 	}
-	if len(loadbalancer.Servers([]byte(now))) > len(loadbalancer.Servers([]byte(next))) && len(edits.Lost(now, next)) > 0 {
+	if len(lbfiles.Servers([]byte(now))) > len(lbfiles.Servers([]byte(next))) && len(edits.Lost(now, next)) > 0 {
 		return errors.New("the list of control planes has changed")
 	}
 	if reader == t.etcdName() {
@@ -125,7 +125,7 @@ func (t *Task) keepsSettings(ctx context.Context, f File, next string) error {
 			return err
 		}
 		recorded := readRecord(ctx, t.Host, reader).Files[f.Path]
-		if recorded != "" && t.outdatedBy(ctx, reader) == "" && loadbalancer.OriginOf([]byte(recorded)) != loadbalancer.Own {
+		if recorded != "" && t.outdatedBy(ctx, reader) == "" && lbfiles.OriginOf([]byte(recorded)) != lbfiles.Own {
 			lost = append(lost, edits.Lost(recorded, edits.Mask(next))...)
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // examineHostname finds that the host has been renamed, as cloud-init and DHCP do. From its next start

@@ -9,18 +9,19 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/cmdline"
-	"github.com/hactl/hactl/internal/etcdmember"
+	"github.com/hactl/hactl/config/cmdline"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/controlplane/profile"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/kubeletunit"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/kubeletunit"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/profile"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/units"
-	"github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -39,7 +40,7 @@ type File struct {
 	Remedy nodeinfo.Remedy
 	Fix    []string
 	// Action is a further fix, if it has a command.
-	Action nodeinfo.Action
+	Action faults.Action
 	// Partner is the key of a certificate, or the certificate or public key of a private key.
 	Partner string
 }
@@ -311,20 +312,20 @@ func (t *inspector) settingsFiles(ctx context.Context) (list []File) {
 
 // balances reports whether a file of a load balancer was written by hactl.
 func (t *inspector) balances(ctx context.Context, file string) bool {
-	return loadbalancer.OriginOf([]byte(t.text(ctx, file))) != loadbalancer.Foreign
+	return lbfiles.OriginOf([]byte(t.text(ctx, file))) != lbfiles.Foreign
 }
 
 func (t *inspector) balancerFiles(ctx context.Context) (list []File) {
 	ofNode := t.Role == nodeinfo.ControlPlane && (t.exists(ctx, config.FollowerConf) ||
-		loadbalancer.OfNode([]byte(t.text(ctx, haproxyFile))) || loadbalancer.OfNode([]byte(t.text(ctx, keepalivedFile))))
+		lbfiles.OfNode([]byte(t.text(ctx, haproxyFile))) || lbfiles.OfNode([]byte(t.text(ctx, keepalivedFile))))
 	ofNode = ofNode && (hasUnit(ctx, t.Host, syncUnit) || t.balances(ctx, haproxyFile))
 	for _, file := range []string{haproxyFile, keepalivedFile, nginxFile} {
 		unit := path.Base(path.Dir(file)) + ".service"
 		f := File{Path: file, Form: BalancerConfig, Mode: 0o644, Readers: []string{unit}, Remedy: nodeinfo.Balance}
-		f.Action = nodeinfo.Action{Text: "set it up again, with the same flags as before", Command: "hactl lb install " + path.Base(path.Dir(file))}
+		f.Action = faults.Action{Text: "set it up again, with the same flags as before", Command: "hactl lb install " + path.Base(path.Dir(file))}
 		switch {
 		case ofNode && file != nginxFile:
-			f.Remedy, f.Action = nodeinfo.Write, nodeinfo.Action{}
+			f.Remedy, f.Action = nodeinfo.Write, faults.Action{}
 		case t.balances(ctx, file), t.Balancer && t.exists(ctx, recordFile(unit)):
 		case t.Balancer && file != nginxFile && hasUnit(ctx, t.Host, unit) && t.wasBalancer(ctx, file):
 		default:

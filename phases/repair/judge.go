@@ -21,15 +21,15 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/certs/keypair"
+	"github.com/hactl/hactl/internal/certs/nodecerts"
+	"github.com/hactl/hactl/internal/controlplane/atrest"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/keypair"
-	"github.com/hactl/hactl/phases/shared/nodecerts"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // verdict is the zero value for a file that can do its job.
@@ -365,12 +365,12 @@ func judgeUnit(data []byte) verdict {
 }
 
 func judgeBalancer(file string, data []byte) verdict {
-	if loadbalancer.OriginOf(data) == loadbalancer.Own {
+	if lbfiles.OriginOf(data) == lbfiles.Own {
 		return verdict{}
 	}
 	unclosed := bytes.Count(data, []byte("{")) > bytes.Count(data, []byte("}"))
 	lacksEnd := file == keepalivedFile && !bytes.Contains(data, []byte("virtual_ipaddress")) ||
-		file == haproxyFile && (len(loadbalancer.Servers(data)) == 0 || !bytes.HasSuffix(data, []byte("\n")))
+		file == haproxyFile && (len(lbfiles.Servers(data)) == 0 || !bytes.HasSuffix(data, []byte("\n")))
 	if unclosed || lacksEnd {
 		return cutOff("its last settings are missing")
 	}

@@ -12,13 +12,13 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/linux"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/machine/forwarding"
+	"github.com/hactl/hactl/internal/machine/linux"
+	"github.com/hactl/hactl/internal/node/cnifiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/cnifiles"
-	"github.com/hactl/hactl/phases/shared/forwarding"
 )
 
 const (

@@ -14,12 +14,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
 )
 
 // kubeletLimit is how long a kubelet may take to get a certificate, or to register.
@@ -38,8 +39,8 @@ func (t *Task) prescribeKubeletCertificate(ctx context.Context, found *finding) 
 	if t.hasLoan(ctx) {
 		request = t.requestKubeletCertificate
 	}
-	found.with(nodeinfo.Lend, request).orAct(nodeinfo.Action{
-		Text: "on a control plane", Place: nodeinfo.AnyControlPlane,
+	found.with(nodeinfo.Lend, request).orAct(faults.Action{
+		Text: "on a control plane", Place: faults.AnyControlPlane,
 		Command: "hactl kubeconfig user --client-name system:node:" + t.Name + " --org system:nodes --validity-period 1h",
 	}).orRun("save its output on "+t.Name+" as "+bootstrapConf()+", then run there", "hactl node repair")
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/internal/port/cri"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 )
 

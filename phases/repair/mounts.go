@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/internal/machinestate"
-	"github.com/hactl/hactl/internal/mounts"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/machine/machinestate"
+	"github.com/hactl/hactl/internal/machine/mounts"
+	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // mount identifies a file system by what a reboot keeps, which the name of its device is not.

@@ -13,12 +13,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/addons/webhooks"
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/extension"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // Objects is the input of the repair of a cluster's objects. An object that exists is never changed,
@@ -45,7 +46,7 @@ type Wanted struct {
 func (o *Objects) Diagnose(ctx context.Context) (list []nodeinfo.Damage, err error) {
 	var extensions []nodeinfo.Damage
 	var reading sync.WaitGroup
-	reading.Go(func() { extensions = extension.Dead(ctx, o.API) })
+	reading.Go(func() { extensions = webhooks.Dead(ctx, o.API) })
 	found, err := o.diagnose(ctx)
 	reading.Wait()
 	for _, f := range found {
@@ -73,7 +74,7 @@ func (o *Objects) diagnose(ctx context.Context) (list findings, _ error) {
 		errs[i], live[i] = nil, nil
 		f := clusterFinding(kube.Title(w.Object), nodeinfo.Missing)
 		f.Addon = w.Addon
-		f.Fix = nodeinfo.Offer(w.fixes()...)
+		f.Fix = faults.Offer(w.fixes()...)
 		list.add(f.with(nodeinfo.Write, func(ctx context.Context) error {
 			if w.Unknown != nil {
 				return w.Unknown
@@ -97,15 +98,15 @@ func (o *Objects) diagnose(ctx context.Context) (list findings, _ error) {
 }
 
 // fixes returns what the user can do about a missing object, other than a repair.
-func (w Wanted) fixes() (list []nodeinfo.Action) {
+func (w Wanted) fixes() (list []faults.Action) {
 	if w.Unknown != nil {
-		return []nodeinfo.Action{nodeinfo.Here.Run("name the cluster's configuration", "hactl node repair --config FILE")}
+		return []faults.Action{faults.Here.Run("name the cluster's configuration", "hactl node repair --config FILE")}
 	}
 	if _, isWorkload := w.Object.(*appsv1.Deployment); isWorkload && w.Addon != "" {
-		list = append(list, nodeinfo.AnyControlPlane.Run("or only this addon, on a control plane", "hactl init phase addon "+w.Addon))
+		list = append(list, faults.AnyControlPlane.Run("or only this addon, on a control plane", "hactl init phase addon "+w.Addon))
 	}
 	if w.Addon == "" || templateOf(w.Object) != nil { // the other objects of an addon follow its workload
-		list = append(list, nodeinfo.AnyControlPlane.Run("if it was removed on purpose, record that on a control plane",
+		list = append(list, faults.AnyControlPlane.Run("if it was removed on purpose, record that on a control plane",
 			"hactl diff --adopt '"+kube.Title(w.Object)+"'"))
 	}
 	return list
@@ -199,7 +200,7 @@ func (o *Objects) examineFlannelPods(ctx context.Context, set *appsv1.DaemonSet)
 }
 
 // Mend creates the missing objects, and restarts the pods that need it.
-func (o *Objects) Mend(ctx context.Context, options phases.Options) (mended, left []nodeinfo.Damage, _ error) {
+func (o *Objects) Mend(ctx context.Context, options workflow.Options) (mended, left []nodeinfo.Damage, _ error) {
 	t := &Task{tried: map[attempt]error{}}
 	for {
 		list, err := o.diagnose(ctx)
@@ -211,7 +212,7 @@ func (o *Objects) Mend(ctx context.Context, options phases.Options) (mended, lef
 				left = append(left, t.withFailures(f))
 				mended = slices.DeleteFunc(mended, f.Same)
 			}
-			return mended, append(left, extension.Dead(ctx, o.API)...), nil
+			return mended, append(left, webhooks.Dead(ctx, o.API)...), nil
 		}
 		for f, remedy := t.next(list); f != nil; f, remedy = t.next(list) {
 			t.tried[attempt{f.Thing, f.Condition, remedy}] = t.run(ctx, options, string(remedy), f.Thing+": "+remedy.Text(), f.cures[remedy])

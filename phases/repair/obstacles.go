@@ -12,12 +12,12 @@ import (
 	"syscall"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/machine/listeners"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
-	"github.com/hactl/hactl/phases/shared/listeners"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -103,7 +103,7 @@ func (t *inspector) portsOf(ctx context.Context, reader string) []int {
 	}
 	if isService(reader) {
 		var ports []int
-		for _, port := range loadbalancer.Ports([]byte(t.text(ctx, balancerFileOf(reader)))) {
+		for _, port := range lbfiles.Ports([]byte(t.text(ctx, balancerFileOf(reader)))) {
 			ports = append(ports, int(port))
 		}
 		return ports

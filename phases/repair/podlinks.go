@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
 )
 
 const (

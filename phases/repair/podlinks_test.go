@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/cri/critest"
-	"github.com/hactl/hactl/phases/port/host/hosttest"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/cri/critest"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
 func TestPodsWithoutTheirLinks(t *testing.T) {

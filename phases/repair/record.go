@@ -13,14 +13,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/machinestate"
+	"github.com/hactl/hactl/internal/controlplane/apiprobe"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/machine/machinestate"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
-	"github.com/hactl/hactl/phases/shared/contact"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -203,7 +203,7 @@ func (t *Task) Refresh(ctx context.Context) (current []string, err error) {
 
 // RememberMachine records the machine itself, after the check has passed. It returns the likely causes of a
 // failure among what others than hactl have changed since the record before.
-func (t *Task) RememberMachine(ctx context.Context, dial contact.Dial) ([]string, error) {
+func (t *Task) RememberMachine(ctx context.Context, dial apiprobe.Dial) ([]string, error) {
 	if len(t.recordedReaders(ctx)) == 0 || t.pending(ctx).Changing() {
 		return nil, nil
 	}

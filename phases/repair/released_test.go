@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hactl/hactl/phases/port/host/hosttest"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
 // This is how commit 7b74339 records the files with which a service has worked.

@@ -15,11 +15,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // inspector looks at a machine. It cannot reach the Remedies, and a method that changes something, or offers a cure,
@@ -43,7 +44,7 @@ type Task struct {
 	Kernel func(context.Context) (swap bool, modules []string)
 	// UnequippedKernels returns the newer installed kernels that lack these modules. It may be nil.
 	UnequippedKernels func(context.Context) []string
-	// Refusal returns a *phases.Fault if the machine has lost its address.
+	// Refusal returns a *faults.Fault if the machine has lost its address.
 	Refusal func(context.Context) error
 	// VerifyDatabase reads all of a bbolt file that no program uses. VerifyLog does so for etcd's log.
 	VerifyDatabase func(ctx context.Context, file string) error
@@ -53,7 +54,7 @@ type Task struct {
 	// OwnAPI returns the API as this node sees it. If it is nil, the Node is not examined.
 	OwnAPI func(context.Context) kube.API
 	// Preflight returns what would keep this machine from becoming a node. It may be nil.
-	Preflight func(context.Context) []*phases.Fault
+	Preflight func(context.Context) []*faults.Fault
 	// Address is that of the default route, or zero.
 	Address netip.Addr
 
@@ -139,15 +140,15 @@ func (f *finding) orElse(fixes ...string) *finding {
 
 // orRun adds a fix with a command for this machine.
 func (f *finding) orRun(text, command string) *finding {
-	return f.orAct(nodeinfo.Action{Text: text, Command: command})
+	return f.orAct(faults.Action{Text: text, Command: command})
 }
 
 // orLook adds a command for this machine that only helps to find the cause.
 func (f *finding) orLook(text, command string) *finding {
-	return f.orAct(nodeinfo.Here.Look(text, command))
+	return f.orAct(faults.Here.Look(text, command))
 }
 
-func (f *finding) orAct(a nodeinfo.Action) *finding {
+func (f *finding) orAct(a faults.Action) *finding {
 	f.Fix = f.Fix.With(a)
 	return f
 }
@@ -187,7 +188,7 @@ func (t *Task) Diagnose(ctx context.Context) (list []nodeinfo.Damage) {
 }
 
 func (t *Task) diagnose(ctx context.Context) (list findings) {
-	if fault, lost := errors.AsType[*phases.Fault](t.Refusal(ctx)); lost {
+	if fault, lost := errors.AsType[*faults.Fault](t.Refusal(ctx)); lost {
 		f := t.found(nodeinfo.KindAddress, "its address", nodeinfo.Missing, fault.Error())
 		f.Fix = fault.Fixes
 		return append(findings{f}, t.inTheWayOfAMove(ctx)...)
@@ -236,7 +237,7 @@ const mostAttempts = 200
 
 // Mend applies one remedy at a time, and examines the machine again after each. A remedy that fails
 // becomes evidence of the damage that is left. Other errors are the end of ctx, and one of its own marks.
-func (t *Task) Mend(ctx context.Context, o phases.Options) (mended, left []nodeinfo.Damage, _ error) {
+func (t *Task) Mend(ctx context.Context, o workflow.Options) (mended, left []nodeinfo.Damage, _ error) {
 	t.began, t.tried = t.Now(), map[attempt]error{}
 	unsettled, mayRetry := false, true
 	var list findings
@@ -308,10 +309,10 @@ func (t *Task) forgetBlocked() bool {
 }
 
 // run runs a cure as a phase, and returns its own error.
-func (t *Task) run(ctx context.Context, o phases.Options, name, title string, c cure) error {
-	phase := phases.Phase[Task]{Name: name, Title: title, Apply: func(ctx context.Context, _ *Task) error { return c(ctx) }}
-	err := phases.Run(ctx, []phases.Phase[Task]{phase}, t, o)
-	if inPhase, is := errors.AsType[*phases.PhaseError](err); is {
+func (t *Task) run(ctx context.Context, o workflow.Options, name, title string, c cure) error {
+	phase := workflow.Phase[Task]{Name: name, Title: title, Apply: func(ctx context.Context, _ *Task) error { return c(ctx) }}
+	err := workflow.Run(ctx, []workflow.Phase[Task]{phase}, t, o)
+	if inPhase, is := errors.AsType[*faults.PhaseError](err); is {
 		return inPhase.Err
 	}
 	return err
@@ -332,7 +333,7 @@ func (t *Task) withFailures(f *finding) nodeinfo.Damage {
 		}
 		line, _, _ := strings.Cut(err.Error(), "\n")
 		d.Tried = append(d.Tried, fmt.Sprintf("tried to %s: %s", remedy.Text(), line))
-		if fault, is := errors.AsType[*phases.Fault](err); is && len(d.Fix) == 0 {
+		if fault, is := errors.AsType[*faults.Fault](err); is && len(d.Fix) == 0 {
 			d.Fix = fault.Fixes
 		}
 	}

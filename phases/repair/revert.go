@@ -10,7 +10,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
-	"github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // mostTrials is how many contents of one file are tried before the whole earlier one, each with a restart.
@@ -48,7 +48,7 @@ func (t *Task) blame(ctx context.Context, f *finding, changes []change) (reverti
 // of servers may have followed the cluster since the record, so a new rendering is better.
 func (c change) hasLostItsServers() bool {
 	old, now := []byte(c.old), []byte(c.now)
-	return loadbalancer.OriginOf(old) == loadbalancer.Own && len(now) < len(old)*9/10
+	return lbfiles.OriginOf(old) == lbfiles.Own && len(now) < len(old)*9/10
 }
 
 // reversals returns the usable contents between a file's present one and another, the closest first,

@@ -11,17 +11,17 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/defaults/unasked"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/crashlog"
+	"github.com/hactl/hactl/internal/machine/units"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/symptom"
-	"github.com/hactl/hactl/phases/shared/unasked"
-	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
 )
 
 const (
@@ -143,7 +143,7 @@ func (t *Task) examineService(ctx context.Context, unit string, files []File, ca
 
 func (t *Task) prescribeFailing(ctx context.Context, f *finding, files []File, restart cure) *finding {
 	unit := f.Thing
-	lines := symptom.Journal(ctx, t.Host, unit)
+	lines := crashlog.Journal(ctx, t.Host, unit)
 	f.Evidence = append(f.Evidence, quote(lines)...)
 	f.with(nodeinfo.Start, restart)
 	t.prescribeCopies(ctx, f)
@@ -156,7 +156,7 @@ func (t *Task) prescribeFailing(ctx context.Context, f *finding, files []File, r
 	} else {
 		t.prescribeChanges(ctx, f, files, unit)
 	}
-	f.orElse(symptom.Hints(lines)...)
+	f.orElse(crashlog.Hints(lines)...)
 	if t.addObstacles(ctx, f, lines) {
 		return f
 	}
@@ -232,7 +232,7 @@ func (t *Task) unmask(ctx context.Context, links []string) error {
 // restartService starts or restarts a unit, and waits until it stays up.
 func (t *Task) restartService(ctx context.Context, unit string) error {
 	if p := t.stopper(ctx, unit); p != nil {
-		return phases.CodeUnsafe.Fault(unit+" was stopped on purpose", nil).With(p.Action())
+		return faults.CodeUnsafe.Fault(unit+" was stopped on purpose", nil).With(p.Action())
 	}
 	services := t.Host.Services()
 	_, _ = t.Host.Exec(ctx, "systemctl", "reset-failed", unit) // it may have reached its limit of starts

@@ -14,19 +14,19 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/etcdmember"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/database"
+	"github.com/hactl/hactl/internal/etcd/etcdmember"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/crashlog"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/database"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/symptom"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
 )
 
 // EtcdDataDir returns the directory that this machine's member uses, or has used.
@@ -46,10 +46,10 @@ func (t *inspector) etcdName() string {
 func (t *inspector) etcdFails(ctx context.Context) (bool, []string) {
 	if t.EtcdService {
 		if status, _ := t.steadyStatus(ctx, etcdUnit); status.Failed {
-			return true, symptom.Journal(ctx, t.Host, etcdUnit)
+			return true, crashlog.Journal(ctx, t.Host, etcdUnit)
 		}
 	} else if dead := t.crashed(ctx, roster.Etcd); dead != nil {
-		return true, symptom.LastWords(ctx, t.Runtime, *dead)
+		return true, crashlog.LastWords(ctx, t.Runtime, *dead)
 	}
 	return false, nil
 }
@@ -162,14 +162,14 @@ func (t *Task) judgeEtcdData(ctx context.Context, dir string, flags membership.F
 func (t *Task) replaceMember(ctx context.Context) error {
 	_ = t.releaseKubelet(ctx) // without that, the new member only starts later
 	err := t.ReplaceMember(ctx)
-	if fault, is := errors.AsType[*phases.Fault](err); is && fault.Code() == phases.CodeUsage {
+	if fault, is := errors.AsType[*faults.Fault](err); is && fault.Code() == faults.CodeUsage {
 		return err // it lacks an input, which says nothing about the other members
 	}
 	if err != nil {
 		advice := new(finding).orElse("if the other members can be brought back, do that, and repair again").
-			orAct(nodeinfo.Action{Text: "otherwise", Command: "hactl cluster recover", Place: nodeinfo.Operator}).
+			orAct(faults.Action{Text: "otherwise", Command: "hactl cluster recover", Place: faults.Operator}).
 			orElse("or, without the cluster's file, see: hactl help recovery.md")
-		return &phases.Fault{What: "the member was not replaced", Why: err, Fixes: advice.Fix}
+		return &faults.Fault{What: "the member was not replaced", Why: err, Fixes: advice.Fix}
 	}
 	return nil
 }

@@ -10,12 +10,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/machinestate"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 // mostCheckedTrials is mostTrials where each trial needs a check.
@@ -72,7 +73,7 @@ func (t *Task) examineSuspects(ctx context.Context, files []File, causes finding
 		list.add(f.with(remedy, func(ctx context.Context) error {
 			err := mend(ctx)
 			if err != nil { // the next examination of hactl cluster has no suspects
-				phases.Warn(ctx, name+": tried to "+remedy.Text()+": "+textfile.Foreign(err.Error()))
+				workflow.Warn(ctx, name+": tried to "+remedy.Text()+": "+textfile.Foreign(err.Error()))
 				return err
 			}
 			t.cleared = append(t.cleared, name)
@@ -93,14 +94,14 @@ func (t *Task) revertUntilChecked(ctx context.Context, changes []change, files [
 	r := &reversal{Task: t, failing: changes[0].reader, changes: changes, files: files, log: causeOf(failure), most: mostCheckedTrials}
 	err := r.run(ctx)
 	if err == nil {
-		phases.Warn(ctx, "pods that have started with those lines may keep their effect; delete such pods")
+		workflow.Warn(ctx, "pods that have started with those lines may keep their effect; delete such pods")
 	}
 	return err
 }
 
 // causeOf returns the text of an error, with the cause of a fault.
 func causeOf(err error) string {
-	if fault, is := errors.AsType[*phases.Fault](err); is && fault.Why != nil {
+	if fault, is := errors.AsType[*faults.Fault](err); is && fault.Why != nil {
 		return fault.Why.Error()
 	}
 	return err.Error()

@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/internal/wrongtype"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/config/wrongtype"
 )
 
 var (

@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hactl/hactl/internal/machine/crashlog"
+	"github.com/hactl/hactl/internal/machine/replace"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/internal/replace"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
 // put gives a file a content, or removes it.
@@ -49,8 +49,8 @@ func (t *Task) settleOn(ctx context.Context, c candidate) error {
 func announce(ctx context.Context, c candidate, was, kept string) {
 	if !strings.HasPrefix(c.text, was) {
 		taken := strings.Join(editsOf(edits.Mask(c.text), edits.Mask(was), ""), "; ")
-		phases.Warn(ctx, fmt.Sprintf("took back a change of %s: %s", c.Path, taken))
-		phases.Warn(ctx, "the changed file is kept as "+kept)
+		workflow.Warn(ctx, fmt.Sprintf("took back a change of %s: %s", c.Path, taken))
+		workflow.Warn(ctx, "the changed file is kept as "+kept)
 	}
 }
 
@@ -65,13 +65,13 @@ func (e *trialError) Unwrap() error { return e.error }
 // lastWords returns the end of the log of a unit, or of a component's latest container.
 func (t *inspector) lastWords(ctx context.Context, reader string) string {
 	if isService(reader) {
-		return strings.Join(symptom.Journal(ctx, t.Host, reader), "\n")
+		return strings.Join(crashlog.Journal(ctx, t.Host, reader), "\n")
 	}
 	list, _ := t.containers(ctx, reader)
 	if len(list) == 0 {
 		return ""
 	}
-	return strings.Join(symptom.LastWords(ctx, t.Runtime, list[0]), "\n")
+	return strings.Join(crashlog.LastWords(ctx, t.Runtime, list[0]), "\n")
 }
 
 // trial keeps the contents of files with one reader only if the failing unit or component then does its job.

@@ -8,13 +8,14 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/replace"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases/internal/replace"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -55,7 +56,7 @@ func (t *Task) interrupted(p state.Pending) *finding {
 	if p.Op == state.Creation && t.Journal.Use != "" {
 		f.Thing = "hactl " + t.Journal.Use
 	}
-	f.Fix = nodeinfo.Offer(p.Action())
+	f.Fix = faults.Offer(p.Action())
 	return f
 }
 

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/vxlanguard"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
 )
 
 // admissionLimit is how long flannel's start script may take to admit a new node.

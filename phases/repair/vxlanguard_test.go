@@ -6,11 +6,11 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/vxlanguard"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/cri/critest"
-	"github.com/hactl/hactl/phases/port/host/hosttest"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/cri/critest"
+	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
 func TestALostRuleForFlannelsPort(t *testing.T) {

@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/port/cri"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/node/kubeletconf"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/templates/lbfiles"
 )
 
 // steadyStatus returns that of a unit. One that systemd has just restarted is watched until it exits
@@ -153,11 +153,11 @@ func (t *inspector) balancerProblem(ctx context.Context, unit string) error {
 		return nil
 	}
 	text, recorded := []byte(t.text(ctx, file)), []byte(readRecord(ctx, t.Host, unit).Files[file])
-	port, former := loadbalancer.Port(text), loadbalancer.Port(recorded)
+	port, former := lbfiles.Port(text), lbfiles.Port(recorded)
 	if port == 0 || strings.Contains(t.text(ctx, nodefiles.Conf("admin.conf")), fmt.Sprintf(":%d\n", former)) {
 		port = former // the endpoint still has it
 	}
-	if port == 0 || !everyAddress.Match(text) && (loadbalancer.Port(text) != 0 || !everyAddress.Match(recorded)) {
+	if port == 0 || !everyAddress.Match(text) && (lbfiles.Port(text) != 0 || !everyAddress.Match(recorded)) {
 		return nil
 	}
 	ask := func(address string) *url.Error {
@@ -172,10 +172,10 @@ func (t *inspector) balancerProblem(ctx context.Context, unit string) error {
 		return nil
 	case errors.Is(failure, syscall.ECONNREFUSED):
 		return fmt.Errorf("nothing listens on port %d", port)
-	case loadbalancer.OriginOf(text) == loadbalancer.Own || len(t.changesOf(ctx, unit)) == 0:
+	case lbfiles.OriginOf(text) == lbfiles.Own || len(t.changesOf(ctx, unit)) == 0:
 		return nil // its checks may not have noticed a server yet
 	}
-	for _, server := range loadbalancer.Servers(recorded) {
+	for _, server := range lbfiles.Servers(recorded) {
 		if ask(server.Address.String()) == nil {
 			return fmt.Errorf("port %d leads to no API server, although %s answers", port, server.Name)
 		}

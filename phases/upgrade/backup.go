@@ -13,12 +13,13 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/disk"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/disk"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 )
 
 const (
@@ -48,8 +49,8 @@ type Source interface {
 
 // BackupPhase copies the manifests and the kubelet's files before one of them changes, and saves
 // etcd before its manifest does.
-func BackupPhase() phases.Phase[Backup] {
-	return phases.Phase[Backup]{
+func BackupPhase() workflow.Phase[Backup] {
+	return workflow.Phase[Backup]{
 		Name: "backup", Title: "copy what is about to change", Hidden: true, Worker: true,
 		Writes: []string{path.Join(backupParent, backupPrefix+"*"), lastUpgradeFile}, Apply: backUp,
 	}
@@ -71,7 +72,7 @@ func backUp(ctx context.Context, t *Backup) error {
 	}
 	if err != nil {
 		err = errors.Join(err, t.Host.RemoveAll(context.WithoutCancel(ctx), dir))
-		return phases.CodeFailed.Fault("no backup could be made in "+backupParent, err, "correct that, then run the same command again")
+		return faults.CodeFailed.Fault("no backup could be made in "+backupParent, err, "correct that, then run the same command again")
 	}
 	if err := t.noteUpgrade(ctx); err != nil {
 		return err
@@ -116,20 +117,20 @@ func (t *Backup) withMember(ctx context.Context, f func(s Source, url string, si
 func (t *Backup) saveEtcd(ctx context.Context, file string) error {
 	answers, err := t.withMember(ctx, func(s Source, url string, size int64) error {
 		if err := CheckSpace(ctx, t.Host, size); err != nil { // the user has ignored the preflight check
-			phases.Warn(ctx, "etcd is not saved: "+err.Error())
+			workflow.Warn(ctx, "etcd is not saved: "+err.Error())
 			return nil
 		}
 		return t.Host.Create(ctx, file, 0o600, func(w io.Writer) error { return s.Snapshot(ctx, url, w) })
 	})
 	if !answers && err == nil { // the new manifest may be its repair
-		phases.Warn(ctx, "etcd is not saved, because this node's member does not answer")
+		workflow.Warn(ctx, "etcd is not saved, because this node's member does not answer")
 	}
 	return err
 }
 
 // SpaceCheck is the preflight check BackupSpace.
-func SpaceCheck(t *Backup) phases.Check {
-	return phases.Check{Name: "BackupSpace", Run: func(ctx context.Context) error {
+func SpaceCheck(t *Backup) faults.Check {
+	return faults.Check{Name: "BackupSpace", Run: func(ctx context.Context) error {
 		manifests, err := t.Manifests(ctx)
 		if err == nil && manifests[roster.Etcd] != nil && t.Restarter != nil {
 			_, err = t.withMember(ctx, func(_ Source, _ string, size int64) error { return CheckSpace(ctx, t.Host, size) })
@@ -144,7 +145,7 @@ func CheckSpace(ctx context.Context, h host.Host, size int64) error {
 	if err != nil || free > 2*size {
 		return nil
 	}
-	return phases.CodePreflight.Fault(backupParent+" has no room for a snapshot of etcd",
+	return faults.CodePreflight.Fault(backupParent+" has no room for a snapshot of etcd",
 		fmt.Errorf("%d MiB are free, and %d MiB are needed", free>>20, 2*size>>20), "make room there")
 }
 

@@ -7,9 +7,9 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/templates/patch"
 )
 
@@ -40,7 +40,7 @@ func (e Edits) Kept() []Kept {
 	return list
 }
 
-// Conflicts returns a *phases.Fault for each field that both a user and the upgrade change.
+// Conflicts returns a *faults.Fault for each field that both a user and the upgrade change.
 func (e Edits) Conflicts() error {
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(e)) {
@@ -48,7 +48,7 @@ func (e Edits) Conflicts() error {
 			if !edit.Conflict {
 				continue
 			}
-			errs = append(errs, phases.CodePreflight.Fault(
+			errs = append(errs, faults.CodePreflight.Fault(
 				"a manual change of "+name+" conflicts with the configuration",
 				fmt.Errorf("%s is %s, and would become %s", textfile.Foreign(edit.Field), shown(edit.Field, edit.Live), shown(edit.Field, edit.Next)),
 				"to keep the current value: hactl diff --adopt '"+name+"'",

@@ -8,9 +8,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -82,7 +82,7 @@ func keepsKeys(ctx context.Context, files host.Files, now, next *corev1.Pod) err
 	_, available := encryptionKeys(ctx, files, next)
 	for _, key := range needed {
 		if !slices.Contains(available, key) {
-			return phases.CodeUnsafe.Fault("the new API server could not read the data that is encrypted at rest",
+			return faults.CodeUnsafe.Fault("the new API server could not read the data that is encrypted at rest",
 				fmt.Errorf("it would not have the %s key %q", textfile.Foreign(key.kind), key.name),
 				"keep --"+encryptionFlag+", its volume and that key",
 				"to end encryption, first make identity the first provider and rewrite all encrypted objects")

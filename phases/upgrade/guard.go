@@ -14,18 +14,19 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // GuardPhase refuses new manifests that would have no effect, or that would cut the cluster off
 // from its data. No flag turns it off.
-func GuardPhase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func GuardPhase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name: "guard", Title: "check that the new manifests keep the cluster's data", Hidden: true, Required: true,
 		Skip: (*Task).NoPods, Apply: guard,
 	}
@@ -72,7 +73,7 @@ func keepsData(now, next *corev1.Pod) error {
 	if !moves {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd keeps its data in %s, and would be started on %s", from, to),
+	return faults.CodeUnsafe.Fault(fmt.Sprintf("etcd keeps its data in %s, and would be started on %s", from, to),
 		errors.New("it would find old data there, or none"),
 		"to keep the directory: hactl diff --adopt "+staticpod.Path(config.ManifestsDir, roster.Etcd),
 		"if a patch or the configuration names the other one, correct that")
@@ -86,7 +87,7 @@ func keepsMembers(next *corev1.Pod) error {
 	if !forced && !slices.Contains(slices.Concat(c.Command, c.Args), "--"+flag) {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("etcd would restart with --"+flag, errors.New("it would drop all other members"),
+	return faults.CodeUnsafe.Fault("etcd would restart with --"+flag, errors.New("it would drop all other members"),
 		"remove the flag from "+staticpod.Path(config.ManifestsDir, roster.Etcd)+", and from the configuration if that has it")
 }
 
@@ -99,6 +100,6 @@ func keepsPrefix(now, next *corev1.Pod) error {
 	if prefix(now) == prefix(next) {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("the API server would look for the cluster's data below "+prefix(next), nil,
+	return faults.CodeUnsafe.Fault("the API server would look for the cluster's data below "+prefix(next), nil,
 		"keep --etcd-prefix="+prefix(now))
 }

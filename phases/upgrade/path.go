@@ -11,13 +11,13 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/etcdstep"
-	"github.com/hactl/hactl/phases/shared/kubeletunit"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/etcd/etcdupgrade"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/kubeletunit"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
 )
 
 const (
@@ -48,12 +48,12 @@ func (p *Plan) Report(hop int, findings error) {
 	if hop < len(p.Path) {
 		h = &p.Path[hop]
 	}
-	for _, err := range phases.Findings(findings) {
+	for _, err := range faults.Findings(findings) {
 		text, all, own := err.Error(), &p.Problems, &h.Problems
-		if _, warning := errors.AsType[phases.WarningError](err); warning {
+		if _, warning := errors.AsType[faults.WarningError](err); warning {
 			all, own = &p.Warnings, &h.Warnings
 		}
-		if fault, ok := errors.AsType[*phases.Fault](err); ok {
+		if fault, ok := errors.AsType[*faults.Fault](err); ok {
 			text = strings.Join(append([]string{text}, fault.Fix()...), "; ")
 		}
 		if !slices.Contains(*all, text) {
@@ -137,8 +137,8 @@ func (w *walk) hop(version, next string) {
 	last := version == next
 	findings := w.Judge(version)
 	if !last { // the kubelets that it warns of get their steps
-		findings = errors.Join(slices.DeleteFunc(phases.Findings(findings), func(err error) bool {
-			_, warning := errors.AsType[phases.WarningError](err)
+		findings = errors.Join(slices.DeleteFunc(faults.Findings(findings), func(err error) bool {
+			_, warning := errors.AsType[faults.WarningError](err)
 			return warning
 		})...)
 	}
@@ -206,21 +206,21 @@ func (w *walk) stepEtcd(node string, r release.Release) bool {
 	if !exists || w.cluster.Etcd.Local.ImageTag != "" {
 		return false
 	}
-	w.etcd[node] = etcdstep.Next(own, etcdstep.Goal(r), slices.Collect(maps.Values(w.etcd)))
+	w.etcd[node] = etcdupgrade.Next(own, etcdupgrade.Goal(r), slices.Collect(maps.Values(w.etcd)))
 	if w.fixes && w.etcd[node] != own {
-		w.etcd[node] = etcdstep.Fixed(own, w.etcd[node])
+		w.etcd[node] = etcdupgrade.Fixed(own, w.etcd[node])
 	}
 	return w.etcd[node] != own
 }
 
 // fixEtcd gives the members their fixes on the control planes that get a later release.
 func (w *walk) fixEtcd(version string) {
-	if !w.fixes || !etcdstep.RestartsFreely(len(w.etcd)) {
+	if !w.fixes || !etcdupgrade.RestartsFreely(len(w.etcd)) {
 		return
 	}
 	for _, s := range w.Servers {
 		if own, exists := w.etcd[s.Node]; exists && release.Older(s.Version, version) {
-			w.etcd[s.Node] = etcdstep.Fixed(own, own)
+			w.etcd[s.Node] = etcdupgrade.Fixed(own, own)
 		}
 	}
 }
@@ -231,8 +231,8 @@ func (w *walk) addEtcdRounds(h *Hop, r release.Release) {
 	for before := -1; before < len(h.Steps); {
 		before = len(h.Steps)
 		for _, s := range w.Servers {
-			if etcdstep.Minors(w.etcd[s.Node], r.Etcd) > 0 && w.stepEtcd(s.Node, r) {
-				h.Steps = append(h.Steps, Step{s.Node, etcdstep.Command})
+			if etcdupgrade.Minors(w.etcd[s.Node], r.Etcd) > 0 && w.stepEtcd(s.Node, r) {
+				h.Steps = append(h.Steps, Step{s.Node, etcdupgrade.Command})
 				rounds[s.Node]++
 				h.EtcdRounds = max(h.EtcdRounds, rounds[s.Node])
 			}

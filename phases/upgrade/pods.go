@@ -9,12 +9,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/restart"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/controlplane/restart"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -39,14 +39,14 @@ type Task struct {
 // PodsPhase is phase control-plane of an upgrade. It replaces the static pods of this
 // node so that clients do not notice. If a new one does not work, the earlier ones are
 // put back.
-func PodsPhase() phases.Phase[Task] {
-	p := phases.Phase[Task]{
+func PodsPhase() workflow.Phase[Task] {
+	p := workflow.Phase[Task]{
 		Name: "control-plane", Title: "replace the static pods of the control plane", Patches: true, Version: true,
 		Flags: []string{"allow-outage", "certificate-renewal", "etcd-upgrade"},
 		Skip:  (*Task).NoPods,
-		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+		Observe: func(ctx context.Context, t *Task) (workflow.State, error) {
 			manifests, err := t.pending(ctx)
-			return phases.DoneIf(len(manifests) == 0, err)
+			return workflow.DoneIf(len(manifests) == 0, err)
 		},
 		Apply: replace,
 	}
@@ -57,8 +57,8 @@ func PodsPhase() phases.Phase[Task] {
 }
 
 // RecoverPhase makes this node work again after an upgrade that was interrupted.
-func RecoverPhase() phases.Phase[restart.Restarter] {
-	return phases.Phase[restart.Restarter]{
+func RecoverPhase() workflow.Phase[restart.Restarter] {
+	return workflow.Phase[restart.Restarter]{
 		Name: "recover", Title: "make this node's API server work again",
 		Apply: func(ctx context.Context, r *restart.Restarter) error { return r.Recover(ctx) },
 	}
@@ -74,8 +74,8 @@ func (t *Task) NoPods() string {
 
 // TolerancePhase is a hidden phase before all others: it refuses an upgrade that clients
 // would notice.
-func TolerancePhase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func TolerancePhase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name: "tolerance", Title: "check that the cluster can do without this node for a moment", Hidden: true,
 		Skip: (*Task).NoPods,
 		Apply: func(ctx context.Context, t *Task) error {
@@ -127,7 +127,7 @@ func replace(ctx context.Context, t *Task) error {
 	if t.Restarter != nil {
 		return t.Restarter.Swap(ctx, manifests)
 	}
-	phases.Report(ctx, "would replace "+strings.Join(slices.Sorted(maps.Keys(manifests)), ", "))
+	workflow.Report(ctx, "would replace "+strings.Join(slices.Sorted(maps.Keys(manifests)), ", "))
 	for component, data := range manifests {
 		if err := t.Host.WriteFile(ctx, staticpod.Path(config.ManifestsDir, component), data, 0o600); err != nil {
 			return err

@@ -8,11 +8,10 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -48,7 +47,7 @@ func (t *Backup) noteUpgrade(ctx context.Context) error {
 }
 
 // PreviousVersion returns the version that this control plane had before its last upgrade. The
-// error is a *phases.Fault if that is not known, or if the cluster cannot go back to it.
+// error is a *faults.Fault if that is not known, or if the cluster cannot go back to it.
 func PreviousVersion(ctx context.Context, files host.Files, c *config.Cluster) (string, error) {
 	data, err := nodefiles.ReadIfExists(ctx, files, lastUpgradeFile)
 	if err != nil {
@@ -56,14 +55,14 @@ func PreviousVersion(ctx context.Context, files host.Files, c *config.Cluster) (
 	}
 	var last lastUpgrade
 	if yaml.Unmarshal(data, &last) != nil || canonical(last.From) == "" || c.Version != last.To && c.Version != last.From {
-		return "", phases.CodeUsage.Fault("this node has no record of an upgrade to "+c.Version, nil,
+		return "", faults.CodeUsage.Fault("this node has no record of an upgrade to "+c.Version, nil,
 			"run it on a control plane that hactl has upgraded", "or name the version: hactl upgrade apply VERSION")
 	}
 	if minor := config.Minor(last.From); minor != config.Minor(c.Version) && minor != c.Emulated() {
-		return "", phases.CodeUnsafe.Fault("it is too late to go back to "+last.From,
+		return "", faults.CodeUnsafe.Fault("it is too late to go back to "+last.From,
 			errors.New("the cluster has run "+c.Version+" without --emulate, and may have stored "+
 				"what the previous version cannot read")).With(
-			nodeinfo.Here.Run("restore a snapshot from before the upgrade", "hactl recover --snapshot FILE"))
+			faults.Here.Run("restore a snapshot from before the upgrade", "hactl recover --snapshot FILE"))
 	}
 	return last.From, nil
 }

@@ -7,18 +7,19 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // ServingPhase checks that this node's API server has the version that its manifest names.
 // Whatever makes the kubelet run another pod shows here.
-func ServingPhase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+func ServingPhase() workflow.Phase[Task] {
+	return workflow.Phase[Task]{
 		Name: "serving", Title: "check the version of the running API server", Hidden: true,
 		Skip: func(t *Task) string {
 			if t.Restarter == nil {
@@ -37,9 +38,9 @@ func ServingPhase() phases.Phase[Task] {
 			switch {
 			case noTag != nil: // an image of the user's own
 			case noAnswer != nil:
-				phases.Warn(ctx, "the API server of this node does not report its version")
+				workflow.Warn(ctx, "the API server of this node does not report its version")
 			case !got.EqualTo(want):
-				return phases.CodeFailed.Fault(fmt.Sprintf("the API server of this node is v%s, although its manifest names v%s", got, want), nil,
+				return faults.CodeFailed.Fault(fmt.Sprintf("the API server of this node is v%s, although its manifest names v%s", got, want), nil,
 					"see which image runs: crictl ps --name kube-apiserver",
 					"see where the kubelet reads its static pods: systemctl cat kubelet")
 			}

@@ -18,13 +18,12 @@ import (
 	apiversion "k8s.io/apimachinery/pkg/version"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/config/release"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -131,8 +130,8 @@ func (v Versions) Behind(target, emulated string) []string {
 // Checks returns the preflight checks VersionSkew, of the API servers, and
 // KubeletVersions. They are two because any node can report any version of its kubelet:
 // to ignore what a worker reports must not also ignore the API servers.
-func Checks(target string, s Survey) []phases.Check {
-	return []phases.Check{
+func Checks(target string, s Survey) []faults.Check {
+	return []faults.Check{
 		{Name: "VersionSkew", Run: func(ctx context.Context) error {
 			list, err := s.Servers(ctx)
 			return cmp.Or(err, Versions{Servers: list}.Judge(target))
@@ -145,11 +144,11 @@ func Checks(target string, s Survey) []phases.Check {
 }
 
 // Judge returns the reasons why the cluster must not go to a version, and warnings
-// (phases.WarningError). Errors other than warnings are *phases.Fault.
+// (faults.WarningError). Errors other than warnings are *faults.Fault.
 func (v Versions) Judge(target string) error {
 	to, err := version.ParseSemantic(target)
 	if err != nil {
-		return phases.CodeUsage.Fault(fmt.Sprintf("%.40q is not a version", target), nil, "write it as v1.37.1")
+		return faults.CodeUsage.Fault(fmt.Sprintf("%.40q is not a version", target), nil, "write it as v1.37.1")
 	}
 	return errors.Join(v.judgeServers(to), v.judgeKubelets(to))
 }
@@ -160,15 +159,15 @@ func (v Versions) judgeServers(to *version.Version) error {
 		now, err := version.ParseSemantic(p.Version)
 		switch {
 		case err != nil:
-			errs = append(errs, phases.CodePreflight.Fault("the API server of "+p.Node+" does not answer", nil).With(
-				nodeinfo.RunOn(p.Node, "see what is wrong there", "hactl status"),
-				nodeinfo.RemoveLost("if that node is gone for good", p.Node)))
+			errs = append(errs, faults.CodePreflight.Fault("the API server of "+p.Node+" does not answer", nil).With(
+				faults.RunOn(p.Node, "see what is wrong there", "hactl status"),
+				faults.RemoveLost("if that node is gone for good", p.Node)))
 		case minors(now, to) > 1:
-			errs = append(errs, phases.CodePreflight.Fault(fmt.Sprintf("from v%s on %s to v%s is more than one minor version", now, p.Node, to),
+			errs = append(errs, faults.CodePreflight.Fault(fmt.Sprintf("from v%s on %s to v%s is more than one minor version", now, p.Node, to),
 				errors.New("an upgrade goes one minor version forward at a time"),
 				v.nextStep(p, now), "to see all steps: hactl upgrade plan v"+to.String()))
 		case minors(now, to) < 0 && p.Emulated != config.Minor(to.String()):
-			errs = append(errs, phases.CodePreflight.Fault(fmt.Sprintf("v%s is an earlier minor version than that of %s: v%s", to, p.Node, now),
+			errs = append(errs, faults.CodePreflight.Fault(fmt.Sprintf("v%s is an earlier minor version than that of %s: v%s", to, p.Node, now),
 				errors.New("an earlier API server may not read what this one has stored, unless that was upgraded with --emulate"),
 				fmt.Sprintf("choose v%d.%d or later", now.Major(), now.Minor())))
 		}
@@ -209,16 +208,16 @@ func (v Versions) judgeKubelets(to *version.Version) error {
 	}
 	var errs []error
 	if len(newer) > 0 {
-		errs = append(errs, phases.CodePreflight.Fault("kubelets would be newer than the API servers: "+report.Names(newer, report.Most), nil,
+		errs = append(errs, faults.CodePreflight.Fault("kubelets would be newer than the API servers: "+report.Names(newer, report.Most), nil,
 			"install an earlier kubelet there, or choose a later version"))
 	}
 	if len(older) > 0 {
-		errs = append(errs, phases.CodePreflight.Fault(fmt.Sprintf("kubelets are too old for v%s: %s", to, report.Names(older, report.Most)),
+		errs = append(errs, faults.CodePreflight.Fault(fmt.Sprintf("kubelets are too old for v%s: %s", to, report.Names(older, report.Most)),
 			fmt.Errorf("a kubelet may be %d minor versions behind", olderKubelet),
 			fmt.Sprintf("install the kubelet of v%d.%d or later there first", to.Major(), to.Minor()-olderKubelet)))
 	}
 	if len(last) > 0 {
-		errs = append(errs, phases.Warningf("these kubelets must be upgraded before the next minor version: %s", report.Names(last, report.Most)))
+		errs = append(errs, faults.Warningf("these kubelets must be upgraded before the next minor version: %s", report.Names(last, report.Most)))
 	}
 	return errors.Join(errs...)
 }

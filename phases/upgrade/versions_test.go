@@ -10,10 +10,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/kube/kubetest"
-	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/internal/controlplane/roster"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/port/kube/kubetest"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
@@ -48,8 +48,8 @@ func TestJudge(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			var problems, warnings []string
-			for _, err := range phases.Findings(upgrade.Versions{Servers: c.servers, Kubelets: c.kubelets}.Judge(c.target)) {
-				var warning phases.WarningError
+			for _, err := range faults.Findings(upgrade.Versions{Servers: c.servers, Kubelets: c.kubelets}.Judge(c.target)) {
+				var warning faults.WarningError
 				if errors.As(err, &warning) {
 					warnings = append(warnings, err.Error())
 				} else {

@@ -3,7 +3,7 @@ package patch
 import (
 	"testing"
 
-	"github.com/hactl/hactl/config/fuzztest"
+	"github.com/hactl/hactl/internal/testing/fuzztest"
 )
 
 // FuzzPatch: a patch is applied or refused, and what it makes of a pod is bounded.

@@ -21,8 +21,8 @@ import (
 	kubelet "k8s.io/kubelet/config/v1beta1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/internal/textfile"
-	"github.com/hactl/hactl/internal/wrongtype"
+	"github.com/hactl/hactl/config/textfile"
+	"github.com/hactl/hactl/config/wrongtype"
 )
 
 // The targets that a file can name.

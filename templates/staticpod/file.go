@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
-	"github.com/hactl/hactl/internal/cmdline"
+	"github.com/hactl/hactl/config/cmdline"
 	"github.com/hactl/hactl/templates/patch"
 )
 

@@ -43,8 +43,8 @@ func TestEveryValueOfTheProductIsInTheTable(t *testing.T) {
 		standIns map[string]string
 	}{
 		{"e2e/build/system.go", "System", System, nil},
-		{"templates/loadbalancer/loadbalancer.go", "Check", Check, nil},
-		{"phases/shared/firewall/firewall.go", "Kind", Firewall, map[string]string{"": "none"}},
+		{"templates/lbfiles/loadbalancer.go", "Check", Check, nil},
+		{"internal/machine/firewall/firewall.go", "Kind", Firewall, map[string]string{"": "none"}},
 		{"config/profile.go", "Profile", Profile, nil},
 		{"config/failover.go", "Failover", Failover, nil},
 		// kine serves all three databases alike, and SQLite allows no second control plane.

@@ -12,9 +12,9 @@ import (
 // expectedSkips matches "PACKAGE TEST" of the tests that root may skip, too.
 var expectedSkips = regexp.MustCompile(strings.Join([]string{
 	// TestLocalMounts runs these cases on the real file system.
-	`/phases/port/host TestConformance/\w+/(Mounted|Unmount)$`,
+	`/internal/port/host TestConformance/\w+/(Mounted|Unmount)$`,
 	// It needs a machine without systemd.
-	`/phases/port/host TestLocalWithoutSystemd$`,
+	`/internal/port/host TestLocalWithoutSystemd$`,
 }, "|"))
 
 // refuseSkips reads the output of "go test -json". Its error names every unexpected skip.

@@ -18,7 +18,7 @@ func TestRefuseSkips(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			event := fmt.Sprintf(`{"Action":%q,"Package":"m/phases/port/host","Test":%q}`, c.action, c.test)
+			event := fmt.Sprintf(`{"Action":%q,"Package":"m/internal/port/host","Test":%q}`, c.action, c.test)
 			if err := refuseSkips(strings.NewReader("{}\n" + event)); (err != nil) != c.refused {
 				t.Errorf("%s: got %v", c.reason, err)
 			}

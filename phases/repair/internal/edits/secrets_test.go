@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/secret"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // TestNoOutputHasASecret gives records, support archives and dry runs the same secrets.

@@ -1,0 +1,72 @@
+package plan
+
+import (
+	"github.com/hactl/hactl/app/cluster/plan/step"
+	"github.com/hactl/hactl/app/cluster/plan/view"
+	"github.com/hactl/hactl/app/cluster/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/report"
+)
+
+// resetter plans hactl cluster reset.
+type resetter struct{ *builder }
+
+// Reset returns the plan that destroys the cluster.
+func Reset(s *spec.Spec, state *view.State, o Options) (*step.Plan, error) {
+	return build(s, state, o, view.Destroy, func(b *builder) {
+		r := &resetter{b}
+		r.plan()
+	})
+}
+
+func (r *resetter) plan() {
+	const reason = "the cluster is given up"
+	r.checkOneEtcd()
+	r.skipSilent()
+	r.noteCNIFiles(r.Answering(spec.ControlPlane, spec.Worker))
+	r.noteAttachedVolumes()
+	r.add(step.Stage{Name: "reset workers", Pace: step.Parallel},
+		tasks(r.Answering(spec.Worker), reason, r.reset)...)
+	r.add(step.Stage{Name: "reset control planes", Pace: step.Serial},
+		tasks(r.Answering(spec.ControlPlane), reason, r.reset)...)
+	r.add(step.Stage{Name: "retire", Pace: step.Parallel},
+		tasks(r.Answering(spec.Etcd, spec.LoadBalancer), reason, r.stopServer)...)
+	r.noteKept()
+}
+
+func (r *resetter) reset(h spec.Host) []step.Step {
+	if f := r.Facts(h); f.Bare() && f.CACertHash == "" && f.EtcdCACertHash == "" {
+		return nil
+	}
+	return append([]step.Step{resetNode(h, "--force")}, r.dropEtcdCredentials(h)...)
+}
+
+// noteKept says where the data and the keys of the cluster stay.
+func (r *resetter) noteKept() {
+	if len(r.Stages) == 0 {
+		return
+	}
+	data := "control planes keep etcd's data in " + oldStackedData
+	switch store := r.Spec.Cluster.Datastore; {
+	case store != nil && store.Type == config.SQLite:
+		data = "the control plane keeps the data in " + nodefiles.SQLiteDir + "/backup-*"
+	case store != nil:
+		data = "the database server keeps the data"
+	case len(r.Answering(spec.Etcd)) > 0:
+		data = "etcd hosts keep their data in " + oldMember
+	case !r.Stacked():
+		data = "the external etcd keeps the data"
+	}
+	r.caveat(data + ";\nsnapshots and copies of keys stay in /var/lib/hactl and /etc/kubernetes/tmp; " +
+		"to list them, on a host: hactl node wipe --dry-run")
+}
+
+// noteAttachedVolumes warns before a reset, which ends the pods of a storage system together with their clients.
+func (r *resetter) noteAttachedVolumes() {
+	using := where(r.Spec.Hosts, func(h spec.Host) bool { return r.Nodes[h.Name].Volumes > 0 })
+	if len(using) > 0 {
+		r.note("%s have volumes attached; if the cluster serves these itself, as with Rook, first delete the pods that use them, or those hosts will need a reboot",
+			report.Names(names(using), report.Most))
+	}
+}

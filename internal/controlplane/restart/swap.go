@@ -1,0 +1,414 @@
+package restart
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcd/membership"
+	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/replace"
+	"github.com/hactl/hactl/internal/node/nodefiles"
+	"github.com/hactl/hactl/internal/node/staticpods"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/port/cri"
+	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+// Swap replaces manifests, by component, each by one rename, and returns when the new
+// pods work. If one does not, all earlier manifests are put back, and the error is that
+// of the new pod. A Swap that was interrupted is continued by the same call.
+//
+// The API server comes before the components that use it, which must not be newer
+// (kubernetes.io, version skew policy).
+func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error {
+	cl, err := r.prepare(ctx, slices.Collect(maps.Keys(manifests)))
+	if err != nil {
+		return err
+	}
+	if err := r.pull(ctx, manifests); err != nil {
+		return err
+	}
+	leaders, err := r.leadersToTry(ctx, cl, manifests)
+	if err != nil {
+		return err
+	}
+	before := map[string][]byte{}
+	worked := map[string]state.Worked{}
+	for component, manifest := range manifests {
+		previous, err := r.keep(ctx, component, manifest)
+		if err != nil {
+			return err
+		}
+		if previous.Data != nil {
+			before[component] = previous.Data
+			worked[component] = previous.Worked
+		}
+	}
+	failed := r.write(ctx, manifests, func(c string) bool { return before[c] != nil }, serving, leading)
+	var proven fingerprint
+	if failed == nil && before[apiServer] != nil {
+		proven, failed = r.lasts(ctx)
+	}
+	if failed == nil {
+		failed = r.verify(ctx, worked)
+	}
+	if failed == nil {
+		failed = r.tryLeaders(ctx, leaders)
+	}
+	if ctx.Err() != nil || errors.Is(failed, membership.ErrTurnLost) {
+		return failed // the same command continues
+	}
+	if failed == nil {
+		r.publishProof(ctx, proven)
+		return r.forget(ctx, before)
+	}
+	return r.rollBack(ctx, before, failed)
+}
+
+// rollBack ends a Swap that has failed, and returns its error.
+func (r *Restarter) rollBack(ctx context.Context, before map[string][]byte, failed error) error {
+	notBack := r.putBack(ctx, before)
+	failed = errors.Join(failed, notBack)
+	for _, component := range slices.Backward(staticpods.Components()) { // in the order of forget
+		if before[component] == nil {
+			continue
+		}
+		file := staticpod.Path(config.ManifestsDir, component)
+		if notBack == nil {
+			failed = errors.Join(failed, replace.GiveUp(ctx, r.Host, state.ManifestSwap, file))
+		}
+		hasEarlier := len(replace.Earlier(ctx, r.Host, state.ManifestSwap, file)) > 0
+		if hasEarlier && (Interrupted(ctx, r.Host, component) || !r.works(ctx, component)) {
+			failed = replace.NameEarlier(ctx, r.Host, state.ManifestSwap, file, failed)
+		}
+	}
+	return failed
+}
+
+// pull gets the images that the node lacks, before anything is changed.
+func (r *Restarter) pull(ctx context.Context, manifests map[string][]byte) error {
+	for component, manifest := range manifests {
+		var pod corev1.Pod
+		if err := yaml.Unmarshal(manifest, &pod); err != nil {
+			return fmt.Errorf("read the new manifest of %s: %w", component, err)
+		}
+		for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+			exists, err := r.Runtime.ImageExists(ctx, c.Image)
+			if err == nil && !exists {
+				workflow.Report(ctx, "pulling "+c.Image)
+				err = r.Runtime.PullImage(ctx, c.Image)
+			}
+			if err != nil {
+				return faults.CodeFailed.Fault("the image "+c.Image+" of "+component+" is not on this node, and cannot be pulled", err,
+					"correct its name, or put it on this node; nothing was changed")
+			}
+		}
+	}
+	return nil
+}
+
+// forget removes the kept manifests. The last one to go is that of the component which
+// the others need most, so that what is left can be put back without them.
+func (r *Restarter) forget(ctx context.Context, before map[string][]byte) error {
+	for _, component := range slices.Backward(staticpods.Components()) {
+		if before[component] == nil {
+			continue
+		}
+		if err := replace.Forget(ctx, r.Host, kept(component)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recoverLimit is how long an API server may take to answer after an interruption, and
+// bootLimit how long it may take with the machine.
+const (
+	recoverLimit = 30 * time.Second
+	bootLimit    = time.Minute
+)
+
+// Stuck reports whether this node's API server does not work: the next Swap may need it. A
+// Swap was interrupted, or the machine has just started.
+func (r *Restarter) Stuck(ctx context.Context) bool {
+	return !r.works(ctx, apiServer) || r.kubeletRuns(ctx) != nil
+}
+
+// Recover waits until a node works again that is Stuck. If its API server does not answer
+// with the new manifest of an interrupted Swap, the earlier manifests are put back if they are
+// still usable, and named otherwise.
+func (r *Restarter) Recover(ctx context.Context) error {
+	before := map[string][]byte{}
+	var old []string
+	for _, component := range staticpods.Components() {
+		earlier, err := state.ReadCopy(ctx, host.AsFiles(r.Host), kept(component))
+		if err != nil {
+			return err
+		}
+		if replace.Usable(earlier) {
+			before[component] = earlier.Data
+		} else if earlier != nil && earlier.Unreadable == "" {
+			old = append(old, earlier.Path)
+		}
+	}
+	limit := recoverLimit
+	if len(before) == 0 {
+		limit = bootLimit
+	} else if !r.works(ctx, apiServer) { // it may be ending, which takes a minute: see drain
+		if err := r.Recreate(ctx, apiServer, 0); err != nil {
+			return err
+		}
+	}
+	if len(before) > 0 || r.kubeletRuns(ctx) != nil {
+		// It may have been stopped, or about to be restarted: see startChanged.
+		if err := r.Host.Services().Restart(ctx, config.KubeletUnit); err != nil {
+			return err
+		}
+	}
+	pod, err := staticpod.Read(ctx, r.Host, config.ManifestsDir, apiServer)
+	if err == nil {
+		own := r.API(staticpods.ServerURL(ctx, r.Host))
+		err = wait.For(ctx, limit, wait.Condition{
+			What: "this node's API server answers",
+			Check: func(ctx context.Context) (bool, string, error) {
+				err := r.answers(ctx, apiServer, pod, own)
+				return err == nil, "it does not answer yet", nil
+			},
+		})
+	}
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if len(old) > 0 {
+		workflow.Warn(ctx, "this node's API server does not answer; if an earlier manifest is to be put back, these are from before an interrupted run: "+strings.Join(old, ", "))
+	}
+	if r.waits(ctx, before[etcdPod]) { // the next Swap continues
+		delete(before, etcdPod)
+	}
+	if err := r.putBack(ctx, before); err != nil {
+		return err
+	}
+	return r.forget(ctx, before)
+}
+
+// startKubelet starts the kubelet if it does not run: an interrupted run may have stopped
+// it.
+func (r *Restarter) startKubelet(ctx context.Context) error {
+	if r.kubeletRuns(ctx) == nil {
+		return nil
+	}
+	return r.Host.Services().Start(ctx, config.KubeletUnit)
+}
+
+// Interrupted reports whether a Swap of the component has begun and not ended.
+func Interrupted(ctx context.Context, files host.Files, component string) bool {
+	return nodefiles.Any(ctx, files, kept(component))
+}
+
+// EndTrial removes the manifest that an interrupted Swap has kept, as a Swap does that succeeds.
+// It is for dry runs, which only write the manifests.
+func EndTrial(ctx context.Context, files host.Host, component string) error {
+	if !Interrupted(ctx, files, component) {
+		return nil
+	}
+	return replace.Forget(ctx, files, kept(component))
+}
+
+// kept is where the earlier manifest of a component is kept. The kubelet ignores files
+// whose names begin with a dot (kubernetes v1.37, pkg/kubelet/config/file.go).
+func kept(component string) string {
+	return state.CopyPath(state.ManifestSwap, staticpod.Path(config.ManifestsDir, component))
+}
+
+// keep stores the manifest that is about to be replaced, and returns it with what has worked. Its
+// Data is nil if there is nothing to replace, and nothing left to prove.
+func (r *Restarter) keep(ctx context.Context, component string, manifest []byte) (replace.Previous, error) {
+	next := host.Content{Path: staticpod.Path(config.ManifestsDir, component), Data: manifest}
+	if Interrupted(ctx, r.Host, component) && r.settled(ctx, component) {
+		if err := replace.SetAside(ctx, r.Host, state.ManifestSwap, next.Path); err != nil {
+			return replace.Previous{}, err
+		}
+	}
+	earlier, err := replace.Kept(ctx, r.Host, state.ManifestSwap, next.Path)
+	if err != nil {
+		return replace.Previous{}, err
+	}
+	if !replace.Usable(earlier) {
+		now, err := r.Host.ReadFile(ctx, next.Path)
+		if err != nil {
+			return replace.Previous{}, fmt.Errorf("replace the manifest of %s: %w", component, err)
+		}
+		same, err := samePod(now, manifest)
+		if err != nil || same && earlier == nil {
+			return replace.Previous{}, err
+		}
+		if same {
+			next.Data = now
+		}
+	}
+	return replace.Keep(ctx, r.Host, state.ManifestSwap, next, r.whatWorks(ctx, component), component)
+}
+
+// trialLasts is how long a component has to work until its manifest counts as the earlier one of
+// the next, even if the run that wrote it was interrupted.
+const trialLasts = time.Hour
+
+// settled reports whether the manifest of a component has worked for that long.
+func (r *Restarter) settled(ctx context.Context, component string) bool {
+	info, err := r.Host.Stat(ctx, staticpod.Path(config.ManifestsDir, component))
+	if err != nil || !r.works(ctx, component) {
+		return false
+	}
+	list, err := r.containers(ctx, component)
+	return err == nil && len(list) > 0 && list[0].CreatedAt.After(info.Changed) && r.now().Sub(list[0].CreatedAt) >= trialLasts
+}
+
+// samePod reports whether two manifests describe the same pod. The kubelet would not
+// replace it.
+func samePod(a, b []byte) (bool, error) {
+	var pods [2]corev1.Pod
+	err := errors.Join(yaml.Unmarshal(a, &pods[0]), yaml.Unmarshal(b, &pods[1]))
+	return equality.Semantic.DeepEqual(pods[0], pods[1]), err
+}
+
+// write replaces the manifests of the components for which change returns true, one
+// group after the other.
+func (r *Restarter) write(ctx context.Context, manifests map[string][]byte, change func(component string) bool, groups ...[]string) error {
+	for _, group := range groups {
+		changes := map[string]func() error{}
+		for _, c := range group {
+			if !change(c) {
+				continue
+			}
+			file := staticpod.Path(config.ManifestsDir, c)
+			now, err := r.Host.ReadFile(ctx, file)
+			if err != nil {
+				return err
+			}
+			changes[c] = nil // it only has to restart
+			if same, err := samePod(now, manifests[c]); err != nil || !same {
+				changes[c] = func() error { return r.Host.WriteFile(ctx, file, manifests[c], 0o600) }
+			}
+		}
+		if len(changes) == 0 {
+			continue
+		}
+		if err := r.replace(ctx, slices.Sorted(maps.Keys(changes)), changes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// putBack restores the manifests that are not as before. An etcd that works stays: the
+// earlier one may refuse the data of its successor (etcd v3.7, "is not supported").
+func (r *Restarter) putBack(ctx context.Context, before map[string][]byte) error {
+	var changed []string
+	for component, earlier := range before {
+		now, err := r.Host.ReadFile(ctx, staticpod.Path(config.ManifestsDir, component))
+		if component == etcdPod && r.works(ctx, etcdPod) {
+			continue
+		}
+		if c, _ := state.ReadCopy(ctx, host.AsFiles(r.Host), kept(component)); c != nil && c.Edited {
+			workflow.Warn(ctx, c.File+" was edited meanwhile, and stays as it is")
+			continue
+		}
+		if err != nil || !bytes.Equal(now, earlier) {
+			changed = append(changed, component)
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	slices.Sort(changed)
+	workflow.Report(ctx, "putting back the earlier manifests: "+strings.Join(changed, ", "))
+	again := *r
+	again.AllowOutage = r.AllowOutage || !r.works(ctx, apiServer) // it is one already
+	err := r.startKubelet(ctx)
+	if err == nil {
+		err = again.write(ctx, before, func(c string) bool { return slices.Contains(changed, c) }, leading, serving)
+	}
+	if err == nil {
+		workflow.WarnAs(ctx, nodeinfo.WarnDisproved, "the earlier manifests are back, and work: "+strings.Join(changed, ", "))
+		return nil
+	}
+	var refused *faults.Fault
+	if errors.As(err, &refused) && refused.Code() == faults.CodeUnsafe && r.ready(ctx) {
+		return err // the new API server works, and clients have no other; the same command continues
+	}
+	for _, component := range changed { // the kubelet will try them
+		if err := r.Host.WriteFile(ctx, staticpod.Path(config.ManifestsDir, component), before[component], 0o600); err != nil {
+			return fmt.Errorf("put back the earlier manifest of %s: %w", component, err)
+		}
+	}
+	return fmt.Errorf("the earlier manifests are back, but this does not work with them either: %w", err)
+}
+
+// waits reports whether this node's etcd lives, and is of another version than the one in the
+// earlier manifest, which may refuse its data. After a power failure, it may only wait for the
+// other members.
+func (r *Restarter) waits(ctx context.Context, earlier []byte) bool {
+	var before corev1.Pod
+	now, err := staticpod.Read(ctx, r.Host, config.ManifestsDir, etcdPod)
+	if err != nil || yaml.Unmarshal(earlier, &before) != nil || len(before.Spec.Containers) == 0 || before.Spec.Containers[0].Image == now.Spec.Containers[0].Image {
+		return false
+	}
+	url := staticpods.LiveURL(now)
+	return url != "" && staticpods.Ask(ctx, now, url, r.Healthy) == nil
+}
+
+// ready reports whether this node's API server is ready.
+func (r *Restarter) ready(ctx context.Context) bool {
+	pod, err := staticpod.Read(ctx, r.Host, config.ManifestsDir, apiServer)
+	return err == nil && r.answers(ctx, apiServer, pod, r.API(staticpods.ServerURL(ctx, r.Host))) == nil
+}
+
+// errNotRunning is the error of a component without a running container.
+var errNotRunning = errors.New("it does not run")
+
+// works reports whether a component passes its health check. One that may only be busy is asked
+// again, because the answer decides what is rolled back.
+func (r *Restarter) works(ctx context.Context, component string) bool {
+	pod, err := staticpod.Read(ctx, r.Host, config.ManifestsDir, component)
+	if err != nil {
+		return false
+	}
+	ask := func(ctx context.Context) error {
+		list, err := r.containers(ctx, component)
+		switch {
+		case err != nil:
+			return err
+		case len(list) == 0 || list[0].State != cri.Running:
+			return errNotRunning
+		default:
+			return r.healthy(ctx, pod)
+		}
+	}
+	busy := func(err error) bool { return !errors.Is(err, errNotRunning) && !errors.Is(err, syscall.ECONNREFUSED) }
+	return wait.For(ctx, wait.Busy, wait.Succeeds(component+" is healthy", ask, busy)) == nil
+}
+
+// healthy gets the health URL of a component. One that has none only has to run.
+func (r *Restarter) healthy(ctx context.Context, pod *corev1.Pod) error {
+	url := staticpods.HealthURL(pod)
+	if url == "" {
+		return nil
+	}
+	return staticpods.Ask(ctx, pod, url, r.Healthy)
+}
