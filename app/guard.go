@@ -5,12 +5,11 @@ import (
 
 	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Guard returns what this node's flannel says of its rules against strangers.
 func (m *Machine) Guard(ctx context.Context) nodeinfo.Guard {
-	record := vxlanguard.ReadRecord(ctx, host.AsMachine(m.Host))
+	record := vxlanguard.ReadRecord(ctx, m.Host)
 	g := nodeinfo.Guard{Routes: string(record.Settings.Routes), SharesPort: record.Has(vxlanguard.NodesChain, vxlanguard.Shared)}
 	for _, address := range record.Unheard {
 		g.Unheard = append(g.Unheard, address.String())

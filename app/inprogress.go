@@ -81,7 +81,7 @@ func (m *Machine) MayBegin(ctx context.Context, c Change, api kube.API) error {
 	if own, _ := nodefiles.Cluster(ctx, m.Host, ""); own != nil { // a damaged manifest must stay repairable
 		i.certDir = own.CertificatesDir
 	}
-	i.blocking = slices.DeleteFunc(state.Unfinished(ctx, host.AsFiles(m.Host), i.certDir), func(p state.Pending) bool {
+	i.blocking = slices.DeleteFunc(state.Unfinished(ctx, m.Host, i.certDir), func(p state.Pending) bool {
 		return !slices.Contains(p.Blocks, c.op())
 	})
 	for _, find := range c.waitsFor() {
@@ -188,5 +188,5 @@ func UnfinishedHints(ctx context.Context, files host.Files, command string, code
 	if !refused && code != faults.CodeFailed && code != faults.CodeTimeout {
 		return nil
 	}
-	return state.Hints(ctx, host.AsFiles(files), state.Failure{Command: command, Began: began, Refused: refused})
+	return state.Hints(ctx, files, state.Failure{Command: command, Began: began, Refused: refused})
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/hactl/hactl/internal/etcd/membership"
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/node/ownaddress"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/report"
 )
 
@@ -51,7 +50,7 @@ func (m *Machine) judgeAddress(ctx context.Context, named netip.Addr, certDir st
 	if len(names) == 0 {
 		return ownaddress.Judgement{Known: named}
 	}
-	return ownaddress.Host{Files: host.AsMachine(m.Host), Name: names[0], CertDir: certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
+	return ownaddress.Host{Files: m.Host, Name: names[0], CertDir: certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
 }
 
 // CheckOwnURL returns a *faults.Fault if the host of a URL is an address that the machine does not

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hactl/hactl/app/node"
 	"github.com/hactl/hactl/app/status"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
 )
 
@@ -77,7 +76,7 @@ func (w *pairWorld) survivesMark(mark string) {
 	kept := slices.ContainsFunc(w.Names(), func(name string) bool {
 		return strings.Contains(name, "before-repair") && path.Base(name) == path.Base(mark)
 	})
-	left := state.Unfinished(ctx, host.AsFiles(w.Host), "")
+	left := state.Unfinished(ctx, w.Host, "")
 	if len(left) > 0 || !kept && p.Operation != string(state.Maintenance) || !bytes.Equal(before, w.file(serverManifest)) {
 		t.Errorf("after %s for %s, this is left: %+v; the mark is kept: %v", p.Finish.Command, mark, left, kept)
 	}

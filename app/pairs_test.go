@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 
 	"github.com/hactl/hactl/app/repair"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
 )
 
@@ -71,7 +70,7 @@ func startsOf(t *testing.T, datastore string, first moment, op operation, seen m
 		rest, writes := op.lines, map[string]int{}
 		w.afterWrite = func() {
 			var marks []string
-			for _, p := range state.Unfinished(context.Background(), host.AsFiles(w.Host), "") {
+			for _, p := range state.Unfinished(context.Background(), w.Host, "") {
 				seen[p.Op], marks = true, append(marks, string(p.Op))
 			}
 			name := op.name + "-killed-in-" + strings.Join(slices.Compact(marks), "+") + w.stage(op)

@@ -14,7 +14,6 @@ import (
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
 )
 
@@ -120,7 +119,7 @@ func (u *user) pursues(line string, depth int) bool {
 	for range 3 {
 		before := u.settings()
 		failure := u.try(line)
-		isRecovered := line == "hactl recover" && !u.othersLost.Load() && state.Unfinished(u.T.Context(), host.AsFiles(u.Host), "").Of(state.Recovery) == nil
+		isRecovered := line == "hactl recover" && !u.othersLost.Load() && state.Unfinished(u.T.Context(), u.Host, "").Of(state.Recovery) == nil
 		if failure == nil || isRecovered { // by the advice of another command
 			return true
 		}
@@ -181,7 +180,7 @@ func (u *user) knows(line string) bool {
 // finishesAll follows the marks until nothing is unfinished, and requires a node that works.
 func (u *user) finishesAll() {
 	for round := 0; ; round++ {
-		pending := state.Unfinished(u.T.Context(), host.AsFiles(u.Host), "")
+		pending := state.Unfinished(u.T.Context(), u.Host, "")
 		if len(pending) == 0 {
 			break
 		}

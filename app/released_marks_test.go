@@ -66,7 +66,7 @@ func TestReleasedMarks(t *testing.T) {
 }
 
 func (u *user) understandsMarks(want []state.Op) {
-	list := state.Unfinished(u.T.Context(), host.AsFiles(u.Host), "")
+	list := state.Unfinished(u.T.Context(), u.Host, "")
 	for _, op := range want {
 		if list.Of(op) == nil {
 			u.fail("the mark of %s is missed, and these are found: %+v", op, list)
@@ -118,7 +118,7 @@ func (r release) writeStart(t *testing.T, datastore string, created moment, s st
 		Peer: s.roll.peer, Learner: s.roll.learner, OwnsData: s.roll.ownsData, HasOthers: s.roll.hasOthers, OthersLost: s.roll.othersLost,
 	}
 	synctest.Test(t, func(t *testing.T) {
-		for _, p := range state.Unfinished(t.Context(), host.AsFiles(newPairWorld(t, datastore, s.moment).Host), "") {
+		for _, p := range state.Unfinished(t.Context(), newPairWorld(t, datastore, s.moment).Host, "") {
 			c.Unfinished = append(c.Unfinished, p.Op)
 		}
 	})

@@ -8,14 +8,13 @@ import (
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/lb/holders"
 	"github.com/hactl/hactl/internal/lb/kubevip"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/kube"
 )
 
 // checkKubeVIP warns if other control planes hold the endpoint with a static pod that this one lacks.
 func (j *joiner) checkKubeVIP(ctx context.Context, api kube.API) error {
 	c := j.config
-	if holders.Static(ctx, host.AsFiles(j.Host), c.Node.Name) != nil {
+	if holders.Static(ctx, j.Host, c.Node.Name) != nil {
 		return nil
 	}
 	others, _ := holders.List(ctx, api, j.Now()) // another check reports an API that fails

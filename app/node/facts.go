@@ -27,7 +27,6 @@ import (
 	"github.com/hactl/hactl/internal/node/registries"
 	"github.com/hactl/hactl/internal/node/requirements"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/certs/autorenew"
@@ -156,7 +155,7 @@ func inspect(ctx context.Context, m *app.Machine) *survey {
 
 // readPending reads the unfinished operations. A mark that cannot be read is no problem that stops a command.
 func (s *survey) readPending(ctx context.Context, certDir string) {
-	s.pending = state.Unfinished(ctx, host.AsFiles(s.m.Host), certDir)
+	s.pending = state.Unfinished(ctx, s.m.Host, certDir)
 	for _, p := range s.pending {
 		s.Pending = append(s.Pending, p.Fact())
 	}

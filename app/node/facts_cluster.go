@@ -28,7 +28,6 @@ import (
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/node/ownaddress"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/bootstrap/unfinished"
 	"github.com/hactl/hactl/phases/certs/rotateca"
@@ -78,7 +77,7 @@ func (s *survey) judgeAddress(ctx context.Context) {
 		return
 	}
 	prefixes, _ := s.m.Addresses() // without them, the manifests count
-	own := ownaddress.Host{Files: host.AsMachine(s.m.Host), Name: s.NodeName, CertDir: s.certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
+	own := ownaddress.Host{Files: s.m.Host, Name: s.NodeName, CertDir: s.certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
 	if own.Known != named {
 		s.Address, s.MovedByHand = own.Known.String(), own.ByHand
 	}
@@ -241,7 +240,7 @@ func (s *survey) readBalancer(ctx context.Context) {
 		if group := vrrp.Configured(data); group.Address.IsValid() {
 			lb.VirtualIP = group.Address.String()
 			lb.RouterID = group.ID
-			lb.RouterIDTaken = !lbfiles.OfNode(data) && vrrp.HasRival(ctx, host.AsMachine(s.m.Host), s.m.Addresses, s.m.Now())
+			lb.RouterIDTaken = !lbfiles.OfNode(data) && vrrp.HasRival(ctx, s.m.Host, s.m.Addresses, s.m.Now())
 		}
 		if p.Balances() {
 			lb.Installed, lb.Port = true, lbfiles.Port(data)

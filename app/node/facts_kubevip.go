@@ -8,12 +8,11 @@ import (
 	"github.com/hactl/hactl/internal/lb/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/port/cri"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 // readKubeVIP needs the addresses. It also reads the manifest on a machine that has yet to join.
 func (s *survey) readKubeVIP(ctx context.Context) {
-	k := holders.Static(ctx, host.AsFiles(s.m.Host), s.NodeName)
+	k := holders.Static(ctx, s.m.Host, s.NodeName)
 	if k == nil {
 		return
 	}

@@ -8,13 +8,12 @@ import (
 	"github.com/hactl/hactl/internal/machine/linux"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 // readRebootRequired needs BootTime. Distributions say it in different ways, and minimal installations
 // of them in none, so any one sign counts.
 func (s *survey) readRebootRequired(ctx context.Context) {
-	s.RebootRequired = s.hasNewKernel(ctx) || linux.UpdatesNeedReboot(ctx, host.AsMachine(s.m.Host), probeLimit)
+	s.RebootRequired = s.hasNewKernel(ctx) || linux.UpdatesNeedReboot(ctx, s.m.Host, probeLimit)
 }
 
 // hasNewKernel reports whether a later kernel has been installed since the boot. One that was there
@@ -22,7 +21,7 @@ func (s *survey) readRebootRequired(ctx context.Context) {
 func (s *survey) hasNewKernel(ctx context.Context) bool {
 	const modules = "/lib/modules"
 	running := s.text(ctx, "/proc/sys/kernel/osrelease")
-	if running == "" || s.BootTime.IsZero() || linux.InContainer(ctx, host.AsFiles(s.m.Host)) {
+	if running == "" || s.BootTime.IsZero() || linux.InContainer(ctx, s.m.Host) {
 		return false
 	}
 	installed, _ := s.m.Host.Stat(ctx, modules) // a kernel without modules has none

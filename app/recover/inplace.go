@@ -35,7 +35,7 @@ func restoreInPlace(ctx context.Context, m *app.Machine, in RestoreInput, conten
 	}
 	for {
 		// An interrupted run may have made its data from something else, so it is finished first.
-		resumes := state.Unfinished(ctx, host.AsFiles(m.Host), config.DefaultCertsDir).Of(state.Recovery) != nil
+		resumes := state.Unfinished(ctx, m.Host, config.DefaultCertsDir).Of(state.Recovery) != nil
 		r, err := recovering(ctx, m, in.Input)
 		if err != nil {
 			return nil, err

@@ -15,7 +15,6 @@ import (
 	"github.com/hactl/hactl/etcd/history"
 	"github.com/hactl/hactl/internal/etcd/etcdmember"
 	"github.com/hactl/hactl/internal/faults"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
 )
 
@@ -35,7 +34,7 @@ func (s *site) checkRestored() {
 	if s.origin() != "snapshot" || !s.isRunning() {
 		s.T.Errorf("etcd has the data %q; it runs: %t", s.origin(), s.isRunning())
 	}
-	if left := state.Unfinished(s.T.Context(), host.AsFiles(s.Host), ""); len(left) > 0 {
+	if left := state.Unfinished(s.T.Context(), s.Host, ""); len(left) > 0 {
 		s.T.Errorf("unfinished: %+v", left)
 	}
 	isKept := false

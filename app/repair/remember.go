@@ -16,7 +16,6 @@ import (
 	"github.com/hactl/hactl/internal/node/kubeletconf"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/wait"
 	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/workflow"
@@ -174,7 +173,7 @@ func watchMachine(ctx context.Context, a *app.App, holder string) func(context.C
 	if _, command, _ := strings.Cut(holder, ": "); command == nodeinfo.SyncCommand || command == nodeinfo.RebootCommand {
 		return func(context.Context) error { return nil }
 	}
-	return machinestate.Watch(ctx, host.AsMachine(a.Host))
+	return machinestate.Watch(ctx, a.Host)
 }
 
 func forget(ctx context.Context, a *app.App, began time.Time) {

@@ -22,7 +22,6 @@ import (
 	"github.com/hactl/hactl/internal/node/kubeletunit"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/internal/workflow"
@@ -133,7 +132,7 @@ func (s *session) explainFailure(ctx context.Context) {
 }
 
 func (s *session) unfinished(ctx context.Context) state.List {
-	return state.Unfinished(ctx, host.AsFiles(s.m.Host), s.task.CertDir)
+	return state.Unfinished(ctx, s.m.Host, s.task.CertDir)
 }
 
 // nameUnfinished says how to end the operations that a repair leaves to their own commands. hactl cluster has
@@ -180,7 +179,7 @@ func (in Input) versions() (nodeinfo.Versions, error) {
 
 // refuse returns a fault if there is nothing here that could be repaired.
 func (s *session) refuse(ctx context.Context) error {
-	root, err := linux.IsRoot(ctx, host.AsFiles(s.m.Host))
+	root, err := linux.IsRoot(ctx, s.m.Host)
 	if err == nil && !root {
 		return faults.CodePreflight.Fault("not root", nil, "run the same command with sudo")
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/port/download"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/phases/machine/prepare"
 	"github.com/hactl/hactl/phases/repair"
 )
@@ -59,7 +58,7 @@ func (s *session) software(ctx context.Context) []repair.File {
 			f.Remedy = ""
 			f.Action = faults.Action{
 				Text:    "install its package again, with " + strings.Join(linux.ReinstallCommands(), " or ") + "; to find it",
-				Command: linux.HowToFindPackage(ctx, host.AsFiles(s.m.Host), b.Path),
+				Command: linux.HowToFindPackage(ctx, s.m.Host, b.Path),
 			}
 		}
 		list = append(list, f)

@@ -15,7 +15,6 @@ import (
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/internal/port/wait"
 	"github.com/hactl/hactl/internal/report"
@@ -105,7 +104,7 @@ func wipePhase(p workflow.Phase[wipe.Task]) workflow.Phase[Resetting] {
 
 // unfinishedRescue returns an operation during which this host's data may be the one that counts, or nil.
 func (r *resetter) unfinishedRescue(ctx context.Context) *state.Pending {
-	pending := state.Unfinished(ctx, host.AsFiles(r.Host), r.in.Config.CertificatesDir)
+	pending := state.Unfinished(ctx, r.Host, r.in.Config.CertificatesDir)
 	return pending.Of(state.ClusterRecovery, state.Restore, state.Recovery, state.Replacement, state.Migration)
 }
 
@@ -139,7 +138,7 @@ func (r *resetter) addOthers(ctx context.Context, record *wipe.Record) (err erro
 		record.Revision = wipe.Revision(ctx, r.others.ready)
 		record.KeysInUse = wipe.SharedKeys(ctx, r.Host, r.others.ready)
 	}
-	hasOldData := len(state.Holding(ctx, host.AsFiles(r.Host), state.OldData, record.Dirs)) > 0
+	hasOldData := len(state.Holding(ctx, r.Host, state.OldData, record.Dirs)) > 0
 	if record.Cluster.EtcdID == "" && hasOldData {
 		record.Cluster.EtcdID = r.externalEtcdID(ctx)
 	}

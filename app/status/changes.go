@@ -10,7 +10,6 @@ import (
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/machine/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/health"
@@ -52,7 +51,7 @@ func (x *session) reportChanges(ctx context.Context, s *health.Status) {
 	if s.Healthy {
 		return
 	}
-	if r := machinestate.Examine(ctx, host.AsMachine(x.app.Host)); len(r.Changes) > 0 {
+	if r := machinestate.Examine(ctx, x.app.Host); len(r.Changes) > 0 {
 		s.Advise(faults.Say("on this machine, " + r.Summary(machinestate.Symptom{})))
 	}
 }

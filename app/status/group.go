@@ -5,7 +5,6 @@ import (
 
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/lb/vrrp"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -14,7 +13,7 @@ func (x *session) groupCheck() check {
 	var hasRival bool
 	return check{
 		readMachine: func(ctx context.Context) {
-			hasRival = vrrp.HasRival(ctx, host.AsMachine(x.m.Host), x.m.Addresses, x.m.Now())
+			hasRival = vrrp.HasRival(ctx, x.m.Host, x.m.Addresses, x.m.Now())
 		},
 		report: func(ctx context.Context, s *health.Status) {
 			if !hasRival {

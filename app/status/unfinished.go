@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/internal/faults"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -14,7 +13,7 @@ import (
 // them. It names none while a command runs.
 func (x *session) reportUnfinished(ctx context.Context, s *health.Status) {
 	var advice []faults.Action
-	for _, p := range state.Unfinished(ctx, host.AsFiles(x.m.Host), "").Advised() {
+	for _, p := range state.Unfinished(ctx, x.m.Host, "").Advised() {
 		shown := p.Op == state.AddressChange || p.Op == state.CARotation && s.Rotation != nil
 		if a := p.Action().Under(p.What()); (!shown || p.Unreadable != "") && !slices.Contains(advice, a) {
 			advice = append(advice, a)

@@ -56,7 +56,7 @@ func Diff(ctx context.Context, a *app.App, in DiffInput, title func(string), not
 		}
 		in.All = false
 	}
-	for _, p := range state.Unfinished(ctx, host.AsFiles(a.Host), "") { // what it has left is no manual change
+	for _, p := range state.Unfinished(ctx, a.Host, "") { // what it has left is no manual change
 		notify(a.Warning(p.Action().Under(p.What()).String()))
 	}
 	r, err := compare(ctx, a, in.Kubeconfig, target{withoutAdopted: in.All}, out)

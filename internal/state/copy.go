@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // RecordFormat is the format of a Record.
@@ -106,7 +106,7 @@ const copyLasts = 24 * time.Hour
 func (c *Copy) ExpiredAt(moment time.Time) bool { return moment.Sub(c.Time) > copyLasts }
 
 // ReadCopy returns nil if there is no copy at a path.
-func ReadCopy(ctx context.Context, files ports.Files, at string) (*Copy, error) {
+func ReadCopy(ctx context.Context, files host.Reader, at string) (*Copy, error) {
 	r := &reader{ctx: ctx, files: files}
 	data, err := Content(ctx, files, at)
 	if data == nil || err != nil {
@@ -170,7 +170,7 @@ func (r *reader) judgeByTimes(c *Copy) {
 }
 
 // Content returns nil only for a file that does not exist.
-func Content(ctx context.Context, files ports.Files, file string) ([]byte, error) {
+func Content(ctx context.Context, files host.Reader, file string) ([]byte, error) {
 	data, err := files.ReadHead(ctx, file, markLimit)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

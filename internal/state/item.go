@@ -7,7 +7,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Kind says where an item is stored.
@@ -81,7 +81,7 @@ func matchesAny(patterns []string, name string) bool {
 const reloaded = ReplacingDir + "/*.previous"
 
 // Leftovers returns the files of a machine that a reset removes because the table says so.
-func Leftovers(ctx context.Context, files ports.Files) (list []string) {
+func Leftovers(ctx context.Context, files host.Reader) (list []string) {
 	r := &reader{ctx: ctx, files: files}
 	for _, item := range Items() {
 		if item.Kind != File || item.Reset != Remove {

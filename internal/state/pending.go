@@ -15,7 +15,7 @@ import (
 	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // markLimit is the size of the largest mark or copy that is read, in bytes.
@@ -39,7 +39,7 @@ type List []Pending
 
 // Unfinished reads the marks of a host whose certificates are in certDir; "" is the usual directory. It leaves
 // out the marks that the caller may not read.
-func Unfinished(ctx context.Context, files ports.Files, certDir string) (list List) {
+func Unfinished(ctx context.Context, files host.Reader, certDir string) (list List) {
 	r := &reader{ctx: ctx, files: files}
 	for _, item := range Items() {
 		if item.Kind != File || item.Marks == "" {
@@ -117,7 +117,7 @@ type Failure struct {
 
 // Hints returns further fixes for a failure: to end the operations that were unfinished before it began, and to repair
 // a node that its own operation only waits for.
-func Hints(ctx context.Context, files ports.Files, failed Failure) (fixes []faults.Action) {
+func Hints(ctx context.Context, files host.Reader, failed Failure) (fixes []faults.Action) {
 	r := &reader{ctx: ctx, files: files}
 	for _, p := range Unfinished(ctx, files, "").Advised() {
 		if failed.Refused && p.Op == CARotation { // it can last for days, and the commands that wait for it say so
@@ -182,7 +182,7 @@ func describe(p nodeinfo.Pending) string {
 // reader reads the files of one host for one call.
 type reader struct {
 	ctx   context.Context
-	files ports.Files
+	files host.Reader
 }
 
 // glob returns the existing paths that match an absolute pattern.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hactl/hactl/etcd/history"
 	"github.com/hactl/hactl/internal/faults"
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 const (
@@ -35,9 +35,9 @@ func (d disk) ReadHead(ctx context.Context, path string, most int) ([]byte, erro
 	return data[:min(most, len(data))], err
 }
 
-func (d disk) Stat(ctx context.Context, path string) (ports.Info, error) {
+func (d disk) Stat(ctx context.Context, path string) (host.Info, error) {
 	_, err := d.ReadFile(ctx, path)
-	return ports.Info{}, err
+	return host.Info{}, err
 }
 
 func ops(list List) (found []Op) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Secrecy says whether a file lets its reader control or read the cluster, and so what the removal of a control
@@ -39,7 +39,7 @@ type Dirs struct {
 type Held struct{ Path, Purpose string }
 
 // Holding returns the paths of a machine that hold one kind of content, sorted, and none that is below another.
-func Holding(ctx context.Context, files ports.Files, holds Secrecy, dirs Dirs) (list []Held) {
+func Holding(ctx context.Context, files host.Reader, holds Secrecy, dirs Dirs) (list []Held) {
 	r := &reader{ctx: ctx, files: files}
 	for _, item := range Items() {
 		if item.Holds != holds {

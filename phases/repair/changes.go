@@ -14,7 +14,6 @@ import (
 
 	"github.com/hactl/hactl/config/textfile"
 	"github.com/hactl/hactl/internal/machine/machinestate"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/templates/lbfiles"
 )
@@ -151,7 +150,7 @@ func (t *inspector) earlierChanges(ctx context.Context) (lines []string) {
 
 // Differences returns what has changed on this machine and in its files since the check passed.
 func (t *Task) Differences(ctx context.Context) *machinestate.Report {
-	r := machinestate.Examine(ctx, host.AsMachine(t.Host))
+	r := machinestate.Examine(ctx, t.Host)
 	r.Files, r.Earlier = t.Changes(ctx), append(t.earlierChanges(ctx), r.Earlier...)
 	for _, unit := range t.podServices() {
 		if len(t.loadedChanges(ctx, unit)) > 0 {

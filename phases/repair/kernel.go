@@ -210,7 +210,7 @@ func (t *Task) examineSysctl(ctx context.Context, want, last assignment) *findin
 
 // sysctl returns the value of a setting, "" if it cannot be read.
 func (t *inspector) sysctl(ctx context.Context, key string) string {
-	value, _ := linux.ReadSysctl(ctx, host.AsFiles(t.Host), key)
+	value, _ := linux.ReadSysctl(ctx, t.Host, key)
 	return value
 }
 

@@ -75,7 +75,7 @@ func (t *inspector) examineHidden(ctx context.Context, files []File, damaged fin
 	if !slices.ContainsFunc(damaged, func(f *finding) bool { return f.Condition == nodeinfo.Missing }) {
 		return nil
 	}
-	changed := machinestate.ChangedMounts(ctx, host.AsMachine(t.Host))
+	changed := machinestate.ChangedMounts(ctx, t.Host)
 	for _, point := range slices.Sorted(maps.Keys(changed)) {
 		lost := slices.DeleteFunc(slices.Clone(damaged), func(f *finding) bool { return !isBelow(f.Thing, point) })
 		survives := func(f File) bool { return isBelow(f.Path, point) && t.exists(ctx, f.Path) && !f.Optional }

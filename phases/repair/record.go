@@ -207,7 +207,7 @@ func (t *Task) RememberMachine(ctx context.Context, dial apiprobe.Dial) ([]strin
 	if len(t.recordedReaders(ctx)) == 0 || t.pending(ctx).Changing() {
 		return nil, nil
 	}
-	changes, err := machinestate.Remember(ctx, host.AsMachine(t.Host), machinestate.Dial(dial), t.Now())
+	changes, err := machinestate.Remember(ctx, t.Host, machinestate.Dial(dial), t.Now())
 	return machinestate.Unexplained(changes), err
 }
 

@@ -21,7 +21,7 @@ import (
 
 // pending returns the operations that have not ended on this machine.
 func (t *Task) pending(ctx context.Context) state.List {
-	return state.Unfinished(ctx, host.AsFiles(t.Host), t.CertDir)
+	return state.Unfinished(ctx, t.Host, t.CertDir)
 }
 
 // unlessUnfinished puts an unfinished operation in the place of what it has left half done. All other damage stays.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/wait"
 	"github.com/hactl/hactl/internal/report"
 )
@@ -23,7 +22,7 @@ func (t *Task) examineGuard(ctx context.Context) *finding {
 	if !t.exists(ctx, vxlanguard.RecordFile) {
 		return nil
 	}
-	record := vxlanguard.ReadRecord(ctx, host.AsMachine(t.Host))
+	record := vxlanguard.ReadRecord(ctx, t.Host)
 	for _, family := range vxlanguard.Families() {
 		if !t.exists(ctx, "/sys/class/net/"+family.Device) {
 			continue
@@ -43,7 +42,7 @@ func (t *Task) examineGuard(ctx context.Context) *finding {
 const flannelLog = "crictl logs $(crictl ps -q --name flannel)"
 
 func (t *inspector) examineChains(ctx context.Context, record vxlanguard.Record, family vxlanguard.Family) *finding {
-	rules, unreadable := record.Rules(ctx, host.AsMachine(t.Host), family)
+	rules, unreadable := record.Rules(ctx, t.Host, family)
 	if refused := t.refusedNodes(ctx, record, family, rules); len(refused) > 0 {
 		return t.found(nodeinfo.KindFirewall, "the list of nodes that may send into flannel's tunnel", nodeinfo.Outdated,
 			"the chain "+string(vxlanguard.NodesChain)+" drops the packets of "+report.Names(refused, report.Most))
@@ -95,7 +94,7 @@ func (t *inspector) refusedNodes(
 	if !rules.InForce(vxlanguard.NodesChain) {
 		return nil
 	}
-	machine := host.AsMachine(t.Host)
+	machine := t.Host
 	refused := slices.DeleteFunc(family.Peers(ctx, machine), rules.Admits)
 	if len(refused) == 0 {
 		return nil
@@ -147,12 +146,12 @@ func (t *Task) restoreGuard(ctx context.Context) error {
 
 // removeAbandonedList removes the list of nodes if flannel's script does not know it, as after the restore of older data.
 func (t *Task) removeAbandonedList(ctx context.Context) error {
-	record := vxlanguard.ReadRecord(ctx, host.AsMachine(t.Host))
+	record := vxlanguard.ReadRecord(ctx, t.Host)
 	for _, family := range vxlanguard.Families() {
 		if record.State(family, vxlanguard.NodesChain) != "" {
 			continue
 		}
-		rules, _ := record.Rules(ctx, host.AsMachine(t.Host), family) // the machine may lack the family
+		rules, _ := record.Rules(ctx, t.Host, family) // the machine may lack the family
 		for _, command := range rules.Removal(vxlanguard.NodesChain) {
 			if _, err := t.Host.Exec(ctx, command...); err != nil {
 				return err

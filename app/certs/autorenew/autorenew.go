@@ -213,7 +213,7 @@ func restartServer(ctx context.Context, a *app.App, certDir string) error {
 		return err
 	}
 	defer m.Close()
-	if pending := state.Unfinished(ctx, host.AsFiles(m.Host), ""); len(pending) > 0 {
+	if pending := state.Unfinished(ctx, m.Host, ""); len(pending) > 0 {
 		return faults.CodeUnsafe.Fault(pending[0].What(), nil)
 	}
 	restarter, err := m.Restarter(ctx, certDir, false)

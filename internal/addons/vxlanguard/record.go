@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // RecordFile has what flannel's start script has last decided on this host, in lines of these forms:
@@ -53,7 +53,7 @@ type familyChain struct {
 }
 
 // ReadRecord returns the zero value on a host without a record.
-func ReadRecord(ctx context.Context, m ports.Machine) Record {
+func ReadRecord(ctx context.Context, m host.Machine) Record {
 	data, _ := m.ReadHead(ctx, RecordFile, recordLimit) // without one, no rule is wanted
 	r := Record{states: map[familyChain]State{}, tools: map[Family]string{}}
 	for line := range strings.Lines(string(data)) {

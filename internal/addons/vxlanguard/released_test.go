@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/internal/addons/vxlanguard"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
@@ -18,7 +17,7 @@ func TestReleasedRecord(t *testing.T) {
 	if err := h.WriteFile(t.Context(), "/etc/cni/net.d/10-hactl-flannel.conflist.guard", stored, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	record := vxlanguard.ReadRecord(t.Context(), host.AsMachine(h))
+	record := vxlanguard.ReadRecord(t.Context(), h)
 	for _, family := range vxlanguard.Families() {
 		isClosed := record.State(family, vxlanguard.PublicChain) == vxlanguard.Closed
 		if want := family.Device == "flannel.1"; isClosed != want {

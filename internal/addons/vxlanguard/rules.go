@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Rules are a host's table mangle, in one family.
@@ -20,7 +20,7 @@ type Rules struct {
 }
 
 // Rules reads them with the variant of iptables that the script uses.
-func (r Record) Rules(ctx context.Context, m ports.Machine, f Family) (Rules, error) {
+func (r Record) Rules(ctx context.Context, m host.Machine, f Family) (Rules, error) {
 	rules := Rules{tool: cmp.Or(r.tools[f], f.tool)}
 	out, err := m.Probe(ctx, rules.command("-S")...)
 	if errors.Is(err, exec.ErrNotFound) && rules.tool == f.tool+"-nft" { // a host with only this variant may not name it
@@ -56,7 +56,7 @@ func (r Rules) Admits(node netip.Addr) bool {
 }
 
 // Dropped returns how many packets NodesChain has dropped for their sender since it was written, 0 if that is not known.
-func (r Rules) Dropped(ctx context.Context, m ports.Machine) (packets int) {
+func (r Rules) Dropped(ctx context.Context, m host.Machine) (packets int) {
 	if !r.InForce(NodesChain) {
 		return 0
 	}
@@ -85,7 +85,7 @@ func (r Rules) Removal(chains ...Chain) (commands [][]string) {
 
 // Peers returns the addresses of the nodes to which flannel's device has a route, as list_peers does in the script.
 // It returns none if the host's tables cannot be read.
-func (f Family) Peers(ctx context.Context, m ports.Machine) (peers []netip.Addr) {
+func (f Family) Peers(ctx context.Context, m host.Machine) (peers []netip.Addr) {
 	// Each table has lines of the form "KEY WORD VALUE", and a value is a key of the next table.
 	table := func(word string, command ...string) map[string]string {
 		out, _ := m.Probe(ctx, append(command, "show", "dev", f.Device)...)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/internal/addons/vxlanguard"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
@@ -18,7 +17,7 @@ func TestDroppedCountsOnlyUnknownSenders(t *testing.T) {
 			}
 			return []byte("-A INPUT -p udp -m udp --dport 8472 -j HACTL-NODES\n-A HACTL-NODES -j DROP\n"), nil
 		})
-		machine := host.AsMachine(h)
+		machine := h
 		rules, err := vxlanguard.Record{}.Rules(t.Context(), machine, vxlanguard.Families()[0])
 		if n := rules.Dropped(t.Context(), machine); n != 7 || err != nil {
 			t.Errorf("with %q: %d, %v", last, n, err)

@@ -19,7 +19,6 @@ import (
 	"github.com/hactl/hactl/internal/lb/kubevip"
 	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/port/cri"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/internal/port/wait"
 	"github.com/hactl/hactl/internal/workflow"
@@ -64,7 +63,7 @@ func (r *Restarter) MoveAddress(ctx context.Context) error {
 func (r *Restarter) mayRunKubeVIP(ctx context.Context) bool {
 	pods, _ := r.Runtime.Sandboxes(ctx) // without the runtime, nothing can be stopped
 	isNamed := func(s cri.Sandbox) bool { return s.Ready && strings.Contains(s.Pod, kubevip.Name) }
-	return slices.ContainsFunc(pods, isNamed) || holders.Static(ctx, host.AsFiles(r.Host), r.Name) != nil
+	return slices.ContainsFunc(pods, isNamed) || holders.Static(ctx, r.Host, r.Name) != nil
 }
 
 // move takes the address away from this node.
@@ -85,7 +84,7 @@ func (r *Restarter) planMove(ctx context.Context, api kube.API) (*move, error) {
 	if err != nil {
 		return nil, err
 	}
-	if static := holders.Static(ctx, host.AsFiles(r.Host), r.Name); static != nil { // a deleted Node has no mirror pods
+	if static := holders.Static(ctx, r.Host, r.Name); static != nil { // a deleted Node has no mirror pods
 		m.own = *static
 	} else if i := slices.IndexFunc(all, func(k holders.KubeVIP) bool { return k.Node == r.Name }); i >= 0 {
 		m.own = all[i]

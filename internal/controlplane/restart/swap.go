@@ -157,7 +157,7 @@ func (r *Restarter) Recover(ctx context.Context) error {
 	before := map[string][]byte{}
 	var old []string
 	for _, component := range staticpods.Components() {
-		earlier, err := state.ReadCopy(ctx, host.AsFiles(r.Host), kept(component))
+		earlier, err := state.ReadCopy(ctx, r.Host, kept(component))
 		if err != nil {
 			return err
 		}
@@ -325,7 +325,7 @@ func (r *Restarter) putBack(ctx context.Context, before map[string][]byte) error
 		if component == etcdPod && r.works(ctx, etcdPod) {
 			continue
 		}
-		if c, _ := state.ReadCopy(ctx, host.AsFiles(r.Host), kept(component)); c != nil && c.Edited {
+		if c, _ := state.ReadCopy(ctx, r.Host, kept(component)); c != nil && c.Edited {
 			workflow.Warn(ctx, c.File+" was edited meanwhile, and stays as it is")
 			continue
 		}

@@ -72,7 +72,7 @@ func TestCopiesAreMarks(t *testing.T) {
 	for _, source := range []Source{Pod(), Unit()} {
 		for file, op := range map[string]state.Op{source.BeforeRecovery: state.Recovery, source.BeforeReplacement: state.Replacement} {
 			files := machineWith(t, map[string]string{file: "copy"})
-			if state.Unfinished(t.Context(), host.AsFiles(files), "").Of(op) == nil {
+			if state.Unfinished(t.Context(), files, "").Of(op) == nil {
 				t.Errorf("%s does not show an unfinished %s", file, op)
 			}
 		}

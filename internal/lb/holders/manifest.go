@@ -13,12 +13,12 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/lb/kubevip"
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Static returns the kube-vip among the manifests of this host, whose Node has that name; nil if there
 // is none. It counts as not running until SetState has been called.
-func Static(ctx context.Context, files ports.Files, node string) *KubeVIP {
+func Static(ctx context.Context, files host.Reader, node string) *KubeVIP {
 	dir, _ := files.Stat(ctx, config.ManifestsDir) // without it, there are no names
 	for _, name := range dir.Names {
 		file := path.Join(config.ManifestsDir, name)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // settleTime is how long after a change of its file a host may have heard partners that lacked the change.
@@ -16,7 +16,7 @@ const settleTime = 5 * time.Minute
 
 // HasRival reports whether another group has the ID of the one in this machine's keepalived.conf. Own returns
 // the machine's addresses. It may listen for a little more than a second.
-func HasRival(ctx context.Context, on ports.Machine, own func() ([]netip.Prefix, error), now time.Time) bool {
+func HasRival(ctx context.Context, on host.Machine, own func() ([]netip.Prefix, error), now time.Time) bool {
 	file, _ := on.ReadFile(ctx, ConfigFile) // most machines have none
 	group := Configured(file)
 	if group.ID == 0 {
@@ -59,7 +59,7 @@ func complaint(id int) *regexp.Regexp {
 }
 
 // complainsNow reports whether Keepalived has lately logged a complaint.
-func complainsNow(ctx context.Context, on ports.Machine, id int, now time.Time) bool {
+func complainsNow(ctx context.Context, on host.Machine, id int, now time.Time) bool {
 	// Two groups with one ID delay each other's advertisements, so the complaints can be rare. But while
 	// a group takes a new address, its own hosts cause some, which must not count for long.
 	since := "-2min"
@@ -70,7 +70,7 @@ func complainsNow(ctx context.Context, on ports.Machine, id int, now time.Time) 
 }
 
 // journal returns Keepalived's latest lines, none if they cannot be read.
-func journal(ctx context.Context, on ports.Machine, filter ...string) []byte {
+func journal(ctx context.Context, on host.Machine, filter ...string) []byte {
 	argv := []string{"journalctl", "-u", "keepalived.service", "-n", "500", "-o", "cat", "--no-pager"}
 	log, _ := on.Probe(ctx, append(argv, filter...)...)
 	return log

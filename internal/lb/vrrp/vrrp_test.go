@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
@@ -145,7 +144,7 @@ func TestAMemberListensUnlessItsLogIsClean(t *testing.T) {
 			listens = true
 			return nil, nil
 		}
-		if found := HasRival(t.Context(), host.AsMachine(m), own, time.Now()); found || listens != c.listens {
+		if found := HasRival(t.Context(), m, own, time.Now()); found || listens != c.listens {
 			t.Errorf("%s: found: %t, listens: %t", reason, found, listens)
 		}
 	}
@@ -162,7 +161,7 @@ func TestComplains(t *testing.T) {
 	} {
 		m := member(t, memberFile)
 		m.Handle("journalctl", func([]string) ([]byte, error) { return []byte("Started.\n" + line + "\n"), nil })
-		if got := HasRival(t.Context(), host.AsMachine(m), noAddresses, time.Now()); got != want {
+		if got := HasRival(t.Context(), m, noAddresses, time.Now()); got != want {
 			t.Errorf("%s: got %v", line, got)
 		}
 	}
@@ -182,7 +181,7 @@ func TestOlderComplaintCountsUnlessTheFileIsNew(t *testing.T) {
 		t.Fatal(err)
 	}
 	for age, want := range map[time.Duration]bool{90 * time.Second: false, time.Hour: true} {
-		if got := HasRival(t.Context(), host.AsMachine(m), noAddresses, file.Changed.Add(age)); got != want {
+		if got := HasRival(t.Context(), m, noAddresses, file.Changed.Add(age)); got != want {
 			t.Errorf("%s after the change: got %v", age, got)
 		}
 	}

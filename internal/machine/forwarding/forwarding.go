@@ -29,6 +29,6 @@ func Needed(addresses ...netip.Addr) (keys []string) {
 
 // IsOff is false for a setting that cannot be read.
 func IsOff(ctx context.Context, files host.Files, key string) (bool, error) {
-	value, err := linux.ReadSysctl(ctx, host.AsFiles(files), key)
+	value, err := linux.ReadSysctl(ctx, files, key)
 	return err == nil && value == "0", err
 }

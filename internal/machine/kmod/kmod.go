@@ -47,7 +47,7 @@ func NotInstalled(ctx context.Context, files host.Files, kernel, module string) 
 // Lacks is NotInstalled for the running kernel. A container does not see that kernel's files.
 func Lacks(ctx context.Context, files host.Files, module string) bool {
 	_, notLoaded := files.Stat(ctx, "/sys/module/"+module)
-	if notLoaded == nil || linux.InContainer(ctx, host.AsFiles(files)) {
+	if notLoaded == nil || linux.InContainer(ctx, files) {
 		return false
 	}
 	return NotInstalled(ctx, files, Running(ctx, files), module)

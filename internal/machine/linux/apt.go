@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 func apt() PackageManager {
@@ -62,7 +62,7 @@ func unattended(argv ...string) []string {
 
 type dpkg struct{}
 
-func (dpkg) absent(ctx context.Context, m ports.Machine, names []string) []string {
+func (dpkg) absent(ctx context.Context, m host.Machine, names []string) []string {
 	query := []string{"dpkg-query", "--show", "--showformat=${Package}=${db:Status-Status} "}
 	out, _ := m.Probe(ctx, append(query, names...)...) // it fails if one name is unknown, but lists the others
 	states := strings.Fields(string(out))
@@ -71,12 +71,12 @@ func (dpkg) absent(ctx context.Context, m ports.Machine, names []string) []strin
 	})
 }
 
-func (dpkg) owns(ctx context.Context, m ports.Machine, file string) bool {
+func (dpkg) owns(ctx context.Context, m host.Machine, file string) bool {
 	_, err := m.Probe(ctx, "dpkg-query", "--search", file)
 	return err == nil
 }
 
-func (dpkg) isAsShipped(ctx context.Context, m ports.Machine, f ConfigFile) (asShipped, known bool) {
+func (dpkg) isAsShipped(ctx context.Context, m host.Machine, f ConfigFile) (asShipped, known bool) {
 	owner := f.Program
 	if f.Program == "nginx" {
 		owner = "nginx-common"
@@ -95,7 +95,7 @@ func (dpkg) isAsShipped(ctx context.Context, m ports.Machine, f ConfigFile) (asS
 
 // IsAsShippedByDebian is IsAsShipped for a file that hactl replaces only if dpkg has installed it. It
 // also accepts a file that an earlier version of the package has left behind.
-func IsAsShippedByDebian(ctx context.Context, m ports.Machine, f ConfigFile) bool {
+func IsAsShippedByDebian(ctx context.Context, m host.Machine, f ConfigFile) bool {
 	out, _ := m.Probe(ctx, "dpkg-query", "--show", "--showformat=${Conffiles}", f.Program)
 	return strings.Contains(string(out), conffile(f))
 }

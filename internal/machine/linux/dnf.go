@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 func dnf() PackageManager {
@@ -69,21 +69,21 @@ func redHat(name string) PackageManager {
 
 type rpm struct{}
 
-func (rpm) absent(ctx context.Context, m ports.Machine, names []string) []string {
+func (rpm) absent(ctx context.Context, m host.Machine, names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, err := m.Probe(ctx, "rpm", "--query", "--whatprovides", name)
 		return err == nil
 	})
 }
 
-func (rpm) owns(ctx context.Context, m ports.Machine, file string) bool {
+func (rpm) owns(ctx context.Context, m host.Machine, file string) bool {
 	_, err := m.Probe(ctx, "rpm", "--query", "--file", file)
 	return err == nil
 }
 
 func (rpm) search() string { return "rpm -qf" }
 
-func (r rpm) isAsShipped(ctx context.Context, m ports.Machine, f ConfigFile) (asShipped, known bool) {
+func (r rpm) isAsShipped(ctx context.Context, m host.Machine, f ConfigFile) (asShipped, known bool) {
 	if !r.owns(ctx, m, f.Path) {
 		return false, false
 	}

@@ -9,12 +9,12 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // ProcessStatus returns the values of a line in the status of a process (proc_pid_status(5)), none if
 // there is no such line. The process is a number or "self".
-func ProcessStatus(ctx context.Context, files ports.Files, process, name string) ([]string, error) {
+func ProcessStatus(ctx context.Context, files host.Reader, process, name string) ([]string, error) {
 	status, err := files.ReadFile(ctx, "/proc/"+process+"/status")
 	if err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func ProcessStatus(ctx context.Context, files ports.Files, process, name string)
 }
 
 // IsRoot reports whether the effective user of this process is root.
-func IsRoot(ctx context.Context, files ports.Files) (bool, error) {
+func IsRoot(ctx context.Context, files host.Reader) (bool, error) {
 	ids, err := ProcessStatus(ctx, files, "self", "Uid") // real, effective, saved, file system
 	if err != nil {
 		return false, fmt.Errorf("find out which user runs this: %w", err)
@@ -38,12 +38,12 @@ func IsRoot(ctx context.Context, files ports.Files) (bool, error) {
 
 // InContainer reports whether the kernel, with its modules and swap, belongs to another machine
 // (https://systemd.io/CONTAINER_INTERFACE/).
-func InContainer(ctx context.Context, files ports.Files) bool {
+func InContainer(ctx context.Context, files host.Reader) bool {
 	return exists(ctx, files, "/run/systemd/container")
 }
 
 // SwapSpaces returns the devices and files that are in use as swap.
-func SwapSpaces(ctx context.Context, files ports.Files) ([]string, error) {
+func SwapSpaces(ctx context.Context, files host.Reader) ([]string, error) {
 	table, err := files.ReadFile(ctx, "/proc/swaps")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // a kernel without swap
@@ -62,12 +62,12 @@ func SwapSpaces(ctx context.Context, files ports.Files) ([]string, error) {
 }
 
 // SwapIsOn reports whether swap is known to be in use.
-func SwapIsOn(ctx context.Context, files ports.Files) bool {
+func SwapIsOn(ctx context.Context, files host.Reader) bool {
 	spaces, _ := SwapSpaces(ctx, files)
 	return len(spaces) > 0
 }
 
-func exists(ctx context.Context, files ports.Files, file string) bool {
+func exists(ctx context.Context, files host.Reader, file string) bool {
 	_, err := files.Stat(ctx, file)
 	return err == nil
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 const (
@@ -38,9 +38,9 @@ func (m machine) ReadHead(ctx context.Context, file string, most int) ([]byte, e
 	return data[:min(most, len(data))], err
 }
 
-func (m machine) Stat(ctx context.Context, file string) (ports.Info, error) {
+func (m machine) Stat(ctx context.Context, file string) (host.Info, error) {
 	_, err := m.ReadFile(ctx, file)
-	return ports.Info{}, err
+	return host.Info{}, err
 }
 
 func (m machine) WriteFile(context.Context, string, []byte, fs.FileMode) error {

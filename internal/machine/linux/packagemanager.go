@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // managers returns all records. Of several on one machine, hactl prefers the earlier.
@@ -71,18 +71,18 @@ type rebootSigns struct {
 // database is where a manager records what it has installed. A query that fails counts as "no".
 type database interface {
 	// absent returns the named packages that are not installed.
-	absent(ctx context.Context, m ports.Machine, names []string) []string
+	absent(ctx context.Context, m host.Machine, names []string) []string
 	// owns reports whether a package has brought the file.
-	owns(ctx context.Context, m ports.Machine, file string) bool
+	owns(ctx context.Context, m host.Machine, file string) bool
 	// search returns the command with which a user finds a file's package, without the file.
 	search() string
 	// isAsShipped reports whether nobody has edited the file, and whether the database knows its package.
-	isAsShipped(ctx context.Context, m ports.Machine, f ConfigFile) (asShipped, known bool)
+	isAsShipped(ctx context.Context, m host.Machine, f ConfigFile) (asShipped, known bool)
 }
 
 // FindPackageManager returns the machine's package manager, which may be an unknown one. On a
 // distribution that has its own, no other counts.
-func FindPackageManager(ctx context.Context, files ports.Files, hasProgram func(name string) bool) PackageManager {
+func FindPackageManager(ctx context.Context, files host.Reader, hasProgram func(name string) bool) PackageManager {
 	for _, p := range possibleManagers(ctx, files) {
 		if hasProgram(p.Name) {
 			return p
@@ -92,7 +92,7 @@ func FindPackageManager(ctx context.Context, files ports.Files, hasProgram func(
 }
 
 // possibleManagers returns the distribution's own manager, or all if it has none.
-func possibleManagers(ctx context.Context, files ports.Files) []PackageManager {
+func possibleManagers(ctx context.Context, files host.Reader) []PackageManager {
 	for _, p := range managers() {
 		if p.distributionFile != "" && exists(ctx, files, p.distributionFile) {
 			return []PackageManager{p}
@@ -102,7 +102,7 @@ func possibleManagers(ctx context.Context, files ports.Files) []PackageManager {
 }
 
 // HowToFindPackage returns the command with which a user finds the package of a file on this machine.
-func HowToFindPackage(ctx context.Context, files ports.Files, file string) string {
+func HowToFindPackage(ctx context.Context, files host.Reader, file string) string {
 	return possibleManagers(ctx, files)[0].database.search() + " " + file
 }
 
@@ -123,7 +123,7 @@ func (p PackageManager) Packages(programs ...string) (names []string) {
 }
 
 // Choose returns what to ask the repositories for, in order to get some packages.
-func (p PackageManager) Choose(ctx context.Context, m ports.Machine, names []string) []string {
+func (p PackageManager) Choose(ctx context.Context, m host.Machine, names []string) []string {
 	chosen := slices.Clone(names)
 	for i, name := range names {
 		preferred, has := p.preferred[name]
@@ -139,7 +139,7 @@ func (p PackageManager) Choose(ctx context.Context, m ports.Machine, names []str
 }
 
 // Absent returns the named packages that are not known to be installed.
-func (p PackageManager) Absent(ctx context.Context, m ports.Machine, names []string) []string {
+func (p PackageManager) Absent(ctx context.Context, m host.Machine, names []string) []string {
 	if len(names) == 0 {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (p PackageManager) Absent(ctx context.Context, m ports.Machine, names []str
 }
 
 // Owns reports whether a package is known to have brought the file.
-func (p PackageManager) Owns(ctx context.Context, m ports.Machine, file string) bool {
+func (p PackageManager) Owns(ctx context.Context, m host.Machine, file string) bool {
 	return p.database.owns(ctx, m, file)
 }
 
@@ -164,7 +164,7 @@ type ConfigFile struct {
 
 // IsAsShipped reports whether a file is known to be as its package has brought it. It asks each
 // database, whichever manager the machine has.
-func IsAsShipped(ctx context.Context, m ports.Machine, f ConfigFile) bool {
+func IsAsShipped(ctx context.Context, m host.Machine, f ConfigFile) bool {
 	for _, d := range databases() {
 		if asShipped, known := d.isAsShipped(ctx, m, f); known {
 			return asShipped
@@ -175,14 +175,14 @@ func IsAsShipped(ctx context.Context, m ports.Machine, f ConfigFile) bool {
 
 // UpdatesNeedReboot reports whether any package manager asks for a reboot. limit is the longest wait
 // for one query.
-func UpdatesNeedReboot(ctx context.Context, m ports.Machine, limit time.Duration) bool {
+func UpdatesNeedReboot(ctx context.Context, m host.Machine, limit time.Duration) bool {
 	hasFile := func(p PackageManager) bool { return p.reboot.file != "" && exists(ctx, m, p.reboot.file) }
 	saysYes := func(p PackageManager) bool { return p.reboot.ask(ctx, m, limit) }
 	return slices.ContainsFunc(managers(), hasFile) || slices.ContainsFunc(managers(), saysYes)
 }
 
 // ask reads the answer, because an exit code does not tell "yes" from a failure.
-func (r rebootSigns) ask(ctx context.Context, m ports.Machine, limit time.Duration) bool {
+func (r rebootSigns) ask(ctx context.Context, m host.Machine, limit time.Duration) bool {
 	for _, query := range r.queries {
 		limited, cancel := context.WithTimeout(ctx, limit)
 		out, err := m.Probe(limited, query...)

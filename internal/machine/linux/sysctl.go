@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // A kernel setting has two spellings (sysctl.d(5)). Its name has dots between the parts, and slashes
@@ -36,7 +36,7 @@ func SysctlPath(setting string) string { return "/proc/sys/" + SysctlKey(setting
 func SysctlValue(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // ReadSysctl returns the SysctlValue of a setting. The error is fs.ErrNotExist if the kernel lacks it.
-func ReadSysctl(ctx context.Context, files ports.Files, setting string) (string, error) {
+func ReadSysctl(ctx context.Context, files host.Reader, setting string) (string, error) {
 	text, err := files.ReadHead(ctx, SysctlPath(setting), sysctlLimit)
 	return SysctlValue(string(text)), err
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/machine/machinestate"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
@@ -114,14 +113,14 @@ func noNetwork(context.Context, string, string) (net.Conn, error) {
 }
 
 func (m *machine) remember() {
-	if _, err := machinestate.Remember(m.Context(), host.AsMachine(m.host), noNetwork, time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)); err != nil {
+	if _, err := machinestate.Remember(m.Context(), m.host, noNetwork, time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)); err != nil {
 		m.Fatal(err)
 	}
 }
 
 // summary returns what a user reads below the heading.
 func (m *machine) summary() []string {
-	return strings.Split(machinestate.Examine(m.Context(), host.AsMachine(m.host)).Summary(machinestate.Symptom{}), "\n")[1:]
+	return strings.Split(machinestate.Examine(m.Context(), m.host).Summary(machinestate.Symptom{}), "\n")[1:]
 }
 
 // read answers the commands of the generator.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Dial opens a connection from the machine.
@@ -26,7 +26,7 @@ const (
 )
 
 // nameServers returns those that the machine asks, behind the stub of systemd-resolved if it has one.
-func nameServers(ctx context.Context, h ports.Machine) (list []netip.Addr) {
+func nameServers(ctx context.Context, h host.Machine) (list []netip.Addr) {
 	for _, file := range []string{"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"} {
 		list = nil
 		for _, words := range rows(reader{h}.text(ctx, file)) {
@@ -43,7 +43,7 @@ func nameServers(ctx context.Context, h ports.Machine) (list []netip.Addr) {
 
 // LostNameServers returns the machine's name servers from when the check passed, and its present ones, if the
 // former have answered then and the latter do not. It asks only the present ones, and only if they are others.
-func LostNameServers(ctx context.Context, h ports.Machine, dial Dial) (former, present []netip.Addr) {
+func LostNameServers(ctx context.Context, h host.Machine, dial Dial) (former, present []netip.Addr) {
 	last, present := readRecord(ctx, h, File), nameServers(ctx, h)
 	if !last.Answered || slices.Equal(last.NameServers, present) || AnyAnswers(ctx, dial, present, Patiently) || ctx.Err() != nil {
 		return nil, nil

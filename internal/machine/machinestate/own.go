@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // settable are the areas that commands of hactl change. What happens to links or mounts during one is another's work.
@@ -17,7 +17,7 @@ const watchLimit = 2 * time.Second
 
 // Watch is for a command of hactl that begins to change a machine. At its end, the caller calls the returned function,
 // which notes in the record what has changed in between. Without a record, neither reads the machine.
-func Watch(ctx context.Context, h ports.Machine) func(context.Context) error {
+func Watch(ctx context.Context, h host.Machine) func(context.Context) error {
 	if !IsRecorded(ctx, h) {
 		return func(context.Context) error { return nil }
 	}

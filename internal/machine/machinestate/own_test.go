@@ -11,14 +11,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/internal/machine/machinestate"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 const forwarding = "/proc/sys/net/ipv4/ip_forward"
 
 // command makes a change as a command of hactl does.
 func (m *machine) command(change func()) {
-	end := machinestate.Watch(m.Context(), host.AsMachine(m.host))
+	end := machinestate.Watch(m.Context(), m.host)
 	change()
 	if err := end(m.Context()); err != nil {
 		m.Fatal(err)
@@ -27,7 +26,7 @@ func (m *machine) command(change func()) {
 
 // pass returns the notes of a check that passes.
 func (m *machine) pass() []string {
-	changes, err := machinestate.Remember(m.Context(), host.AsMachine(m.host), noNetwork, time.Now())
+	changes, err := machinestate.Remember(m.Context(), m.host, noNetwork, time.Now())
 	if err != nil {
 		m.Fatal(err)
 	}
@@ -61,7 +60,7 @@ func TestAPassedCheckNamesOnlyTheChangesOfOthers(t *testing.T) {
 			if diff := cmp.Diff(c.want, m.pass()); diff != "" {
 				t.Errorf("the check: -want +got:\n%s", diff)
 			}
-			if diff := cmp.Diff(c.want, machinestate.Examine(t.Context(), host.AsMachine(m.host)).Earlier); diff != "" {
+			if diff := cmp.Diff(c.want, machinestate.Examine(t.Context(), m.host).Earlier); diff != "" {
 				t.Errorf("before that check: -want +got:\n%s", diff)
 			}
 		})
@@ -81,7 +80,7 @@ func TestAFailureShowsHactlsChangeAsItsOwn(t *testing.T) {
 func TestACommandMakesNoRecord(t *testing.T) {
 	m := newMachine(t)
 	m.command(func() { m.set(forwarding, "0") })
-	if machinestate.IsRecorded(t.Context(), host.AsMachine(m.host)) {
+	if machinestate.IsRecorded(t.Context(), m.host) {
 		t.Error("the machine is recorded without a check")
 	}
 	m.remember()
@@ -91,7 +90,7 @@ func TestACommandMakesNoRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	if machinestate.IsRecorded(t.Context(), host.AsMachine(m.host)) {
+	if machinestate.IsRecorded(t.Context(), m.host) {
 		t.Error("the record is back after a reset")
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 const (
@@ -36,7 +36,7 @@ type record struct {
 func Earlier(file string) string { return path.Join(path.Dir(file), "earlier", path.Base(file)) }
 
 // readRecord returns the zero value for a record that is missing, damaged or of a later format.
-func readRecord(ctx context.Context, files ports.Files, file string) (r record) {
+func readRecord(ctx context.Context, files host.Reader, file string) (r record) {
 	data, _ := files.ReadHead(ctx, file, recordLimit)
 	if json.Unmarshal(data, &r) != nil || r.Format != recordFormat || len(r.State) == 0 {
 		return record{}
@@ -45,7 +45,7 @@ func readRecord(ctx context.Context, files ports.Files, file string) (r record) 
 }
 
 // IsRecorded reports whether the check has ever passed on a machine.
-func IsRecorded(ctx context.Context, files ports.Files) bool {
+func IsRecorded(ctx context.Context, files host.Reader) bool {
 	_, err := files.Stat(ctx, File)
 	return err == nil
 }
@@ -53,7 +53,7 @@ func IsRecorded(ctx context.Context, files ports.Files) bool {
 // Remember records the present state of a machine on which the check has just passed, and keeps the record
 // before it. It returns what has changed since that one, and writes nothing if nothing has.
 // It sends one query to name servers that are new.
-func Remember(ctx context.Context, h ports.Machine, dial Dial, now time.Time) ([]Change, error) {
+func Remember(ctx context.Context, h host.Machine, dial Dial, now time.Time) ([]Change, error) {
 	old := readRecord(ctx, h, File)
 	next := record{Format: recordFormat, Seen: now.UTC(), NameServers: nameServers(ctx, h), Answered: old.Answered}
 	var asking sync.WaitGroup

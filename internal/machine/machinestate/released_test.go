@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/internal/machine/machinestate"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 var record = flag.String("record", "", "write testdata/released/`COMMIT`; only for a new release")
@@ -45,7 +44,7 @@ func TestReleasedMachine(t *testing.T) {
 		}
 		m := newMachine(t)
 		m.set(recordFile, string(stored))
-		if r := machinestate.Examine(t.Context(), host.AsMachine(m.host)); r.Since.IsZero() || len(r.Changes) > 0 {
+		if r := machinestate.Examine(t.Context(), m.host); r.Since.IsZero() || len(r.Changes) > 0 {
 			t.Errorf("%s: the same machine gives %+v", file, r)
 		}
 		m.run("ip link set eth0 mtu 1400")
@@ -60,7 +59,7 @@ func TestReleasedNameServers(t *testing.T) {
 	m := newMachine(t)
 	m.set("/var/lib/hactl/last-worked/machine", `{"format":1,"seen":"2027-01-01T12:00:00Z",`+
 		`"state":{"modules":{"the module vxlan":""}},"nameServers":["10.0.0.53"],"answered":true}`)
-	former, present := machinestate.LostNameServers(t.Context(), host.AsMachine(m.host), noNetwork)
+	former, present := machinestate.LostNameServers(t.Context(), m.host, noNetwork)
 	if got := fmt.Sprint(former, present); got != "[10.0.0.53] [10.0.0.2]" {
 		t.Errorf("the former and the present name servers are %s", got)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config/textfile"
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Report says what has changed on a host since the check passed there.
@@ -30,7 +30,7 @@ type Report struct {
 }
 
 // Examine compares a machine with its record. It changes nothing.
-func Examine(ctx context.Context, h ports.Machine) *Report {
+func Examine(ctx context.Context, h host.Machine) *Report {
 	last, earlier := readRecord(ctx, h, File), readRecord(ctx, h, Earlier(File))
 	if last.State == nil {
 		last, earlier = earlier, record{}

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Area is a part of a machine that is read as a whole.
@@ -57,13 +57,13 @@ const (
 )
 
 // reader reads one machine. Its methods for areas return nil if they cannot.
-type reader struct{ host ports.Machine }
+type reader struct{ host host.Machine }
 
 // Read returns the present state of a machine. It changes nothing.
-func Read(ctx context.Context, h ports.Machine) State { return readAreas(ctx, h, nil, readLimit) }
+func Read(ctx context.Context, h host.Machine) State { return readAreas(ctx, h, nil, readLimit) }
 
 // readAreas is Read for some areas; nil means all.
-func readAreas(ctx context.Context, h ports.Machine, areas []Area, limit time.Duration) State {
+func readAreas(ctx context.Context, h host.Machine, areas []Area, limit time.Duration) State {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	r, state := reader{h}, State{}

@@ -17,7 +17,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/internal/machine/machinestate"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/testing/faulttest"
 )
 
@@ -57,12 +56,12 @@ func TestPodsChangeNothing(t *testing.T) {
 	m.live()
 	m.add(addresses, `2: eth0    inet 10.0.0.100/24 scope global secondary eth0\       valid_lft forever preferred_lft forever`)
 	m.add(routes, "local 10.0.0.100 dev eth0 table local proto kernel scope host src 10.0.0.21")
-	if r := machinestate.Examine(t.Context(), host.AsMachine(m.host)); r.Differs() {
+	if r := machinestate.Examine(t.Context(), m.host); r.Differs() {
 		t.Errorf("changed: %v", r.Changes)
 	}
 	m.remember() // with the new module
 	writes := len(m.host.Changes())
-	if _, err := machinestate.Remember(t.Context(), host.AsMachine(m.host), noNetwork, time.Now()); err != nil {
+	if _, err := machinestate.Remember(t.Context(), m.host, noNetwork, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	if len(m.host.Changes()) != writes {
@@ -77,7 +76,7 @@ func TestBridgeHasAnMTUOnlyWithPods(t *testing.T) {
 	m.remember()
 	m.run("ip link set cni0 mtu 1450")
 	m.live()
-	if r := machinestate.Examine(t.Context(), host.AsMachine(m.host)); r.Differs() {
+	if r := machinestate.Examine(t.Context(), m.host); r.Differs() {
 		t.Errorf("changed by the next pod: %v", r.Changes)
 	}
 	m.remember()
@@ -93,7 +92,7 @@ func TestOnlyPodsMissTheBridge(t *testing.T) {
 	for _, list := range []string{links, addresses, routes} {
 		m.edit(list, `^.*cni0.*\n`, "")
 	}
-	if r := machinestate.Examine(t.Context(), host.AsMachine(m.host)); r.Differs() {
+	if r := machinestate.Examine(t.Context(), m.host); r.Differs() {
 		t.Errorf("changed on a node without pods: %v", r.Changes)
 	}
 	m.live()
@@ -106,7 +105,7 @@ func TestHarmlessChangesAreNotLikely(t *testing.T) {
 	m := newMachine(t)
 	m.remember()
 	m.drift()
-	r := machinestate.Examine(t.Context(), host.AsMachine(m.host))
+	r := machinestate.Examine(t.Context(), m.host)
 	if likely := machinestate.Likely(r.Changes); len(likely) > 0 || !slices.Contains(m.summary(), "the kernel is 6.12.9, and was 6.12.1") {
 		t.Errorf("likely: %q; all: %q", likely, m.summary())
 	}
@@ -116,7 +115,7 @@ func TestUnreadIsNotGone(t *testing.T) {
 	m := newMachine(t)
 	m.remember()
 	m.host.Handle(rules, func([]string) ([]byte, error) { return nil, errors.New("another program holds the lock") })
-	if r := machinestate.Examine(t.Context(), host.AsMachine(m.host)); r.Differs() || slices.Contains(r.Unchanged, machinestate.IPTables) {
+	if r := machinestate.Examine(t.Context(), m.host); r.Differs() || slices.Contains(r.Unchanged, machinestate.IPTables) {
 		t.Errorf("changed: %v; unchanged: %v", r.Changes, r.Unchanged)
 	}
 }
@@ -177,7 +176,7 @@ func TestWithoutARecordOtherHostsCount(t *testing.T) {
 		if number == "1" {
 			m.run("ip link set eth0 mtu 1400")
 		}
-		states = append(states, machinestate.Read(t.Context(), host.AsMachine(m.host)))
+		states = append(states, machinestate.Read(t.Context(), m.host))
 	}
 	got := (&machinestate.Report{State: states[0]}).SummaryBeside("b, c", states[1:], machinestate.Symptom{})
 	if diff := cmp.Diff([]string{"the MTU of eth0 is 1400, and there it is 1500"}, strings.Split(got, "\n")[1:]); diff != "" {
@@ -210,12 +209,12 @@ func TestLostNameServers(t *testing.T) {
 				}()
 				return client, nil
 			}
-			if _, err := machinestate.Remember(t.Context(), host.AsMachine(m.host), dial, time.Now()); err != nil {
+			if _, err := machinestate.Remember(t.Context(), m.host, dial, time.Now()); err != nil {
 				t.Fatal(err)
 			}
 			m.set("/etc/resolv.conf", "nameserver "+c.next)
 			asked = nil
-			former, _ := machinestate.LostNameServers(t.Context(), host.AsMachine(m.host), dial)
+			former, _ := machinestate.LostNameServers(t.Context(), m.host, dial)
 			if former != nil != c.lost || slices.Contains(asked, "10.0.0.2:53") {
 				t.Errorf("%s: lost %v after asking %v", name, former, asked)
 			}

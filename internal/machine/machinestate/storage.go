@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/machine/mounts"
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/secret"
 )
 
@@ -72,7 +72,7 @@ func isUsed(point string) bool {
 }
 
 // ChangedMounts returns, by mount point, how the mounts that a node uses differ from the record.
-func ChangedMounts(ctx context.Context, h ports.Machine) map[string]Change {
+func ChangedMounts(ctx context.Context, h host.Machine) map[string]Change {
 	changed := map[string]Change{}
 	present := reader{h}.mounts(ctx)
 	if present == nil {

@@ -26,7 +26,7 @@ func intact(c *state.Copy) bool { return c != nil && !c.Edited && c.Unreadable =
 
 // Kept returns the copy that an operation has of a file, or nil.
 func Kept(ctx context.Context, files host.Files, op state.Op, file string) (*state.Copy, error) {
-	return state.ReadCopy(ctx, host.AsFiles(files), state.CopyPath(op, file))
+	return state.ReadCopy(ctx, files, state.CopyPath(op, file))
 }
 
 // Working returns the content of a file with which its readers have last worked: the copy of an interrupted
@@ -39,7 +39,7 @@ func Working(ctx context.Context, files host.Files, op state.Op, file string) ([
 	case Usable(kept):
 		return kept.Data, nil
 	}
-	return state.Content(ctx, host.AsFiles(files), file)
+	return state.Content(ctx, files, file)
 }
 
 // Previous is what a replacement goes back to.
@@ -58,7 +58,7 @@ func Keep(ctx context.Context, files host.Host, op state.Op, next host.Content, 
 	if err != nil {
 		return Previous{}, err
 	}
-	now, err := state.Content(ctx, host.AsFiles(files), next.Path)
+	now, err := state.Content(ctx, files, next.Path)
 	if err != nil {
 		return Previous{}, err
 	}
@@ -124,7 +124,7 @@ func GiveUp(ctx context.Context, files host.Host, op state.Op, file string) erro
 	if err != nil || kept == nil {
 		return err
 	}
-	now, err := state.Content(ctx, host.AsFiles(files), file)
+	now, err := state.Content(ctx, files, file)
 	isBack := state.Digest(now) == state.Digest(kept.Data)
 	if err != nil || !isBack && !Usable(kept) {
 		return err
@@ -135,12 +135,12 @@ func GiveUp(ctx context.Context, files host.Host, op state.Op, file string) erro
 // Translate gives the copies of all unfinished replacements an edit that their files are about to get from hactl,
 // such as a new address. So they stay as usable as they are, and bring back nothing that the edit has removed.
 func Translate(ctx context.Context, files host.Host, edit func([]byte) []byte) error {
-	for _, p := range state.Unfinished(ctx, host.AsFiles(files), "") {
+	for _, p := range state.Unfinished(ctx, files, "") {
 		c := p.Copy
 		if !intact(c) {
 			continue
 		}
-		now, err := state.Content(ctx, host.AsFiles(files), c.File)
+		now, err := state.Content(ctx, files, c.File)
 		if err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func hasOtherContent(ctx context.Context, files host.Files, c *state.Copy, file 
 	if c == nil || len(c.Data) == 0 {
 		return false
 	}
-	now, err := state.Content(ctx, host.AsFiles(files), file)
+	now, err := state.Content(ctx, files, file)
 	return err != nil || state.Digest(now) != state.Digest(c.Data)
 }
 

@@ -85,7 +85,7 @@ func (c Change) rollBack(ctx context.Context, files host.Host, began time.Time) 
 		return true, c.forget(ctx, files)
 	}
 	for _, f := range previous {
-		if now, err := state.Content(ctx, host.AsFiles(files), f.Path); err != nil || state.Digest(now) != state.Digest(f.Data) {
+		if now, err := state.Content(ctx, files, f.Path); err != nil || state.Digest(now) != state.Digest(f.Data) {
 			return false, fmt.Errorf("roll back %s: %w", f.Path, failed)
 		}
 	}

@@ -85,7 +85,7 @@ func TestWhatComesBackAfterABadContent(t *testing.T) {
 			c.before(m)
 			err := m.reload("bad", never)
 			got, _ := m.ReadFile(t.Context(), pod)
-			if left := state.Unfinished(t.Context(), host.AsFiles(m), ""); err == nil || string(got) != c.want || len(left) > 0 {
+			if left := state.Unfinished(t.Context(), m, ""); err == nil || string(got) != c.want || len(left) > 0 {
 				t.Errorf("%s: the file has %q, want %q; the error is %v, and %+v is left", name, got, c.want, err, left)
 			}
 		})
@@ -143,7 +143,7 @@ func TestTheGoodCopyIsKeptAndNamed(t *testing.T) {
 					t.Errorf("%s: attempt %d names no file with the good content: %q", name, attempt, fixes)
 				}
 			}
-			if err := m.reload("good", never); err != nil || len(state.Unfinished(t.Context(), host.AsFiles(m), "")) > 0 {
+			if err := m.reload("good", never); err != nil || len(state.Unfinished(t.Context(), m, "")) > 0 {
 				t.Errorf("%s: the good content does not end the replacement: %v", name, err)
 			}
 		})

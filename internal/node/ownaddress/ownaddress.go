@@ -11,7 +11,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -28,7 +28,7 @@ type Judgement struct {
 
 // Host is a control plane or an etcd host.
 type Host struct {
-	Files ports.Machine
+	Files host.Machine
 	// Name is the name of its Node or its member. A certificate without it is of another host, and proves nothing.
 	Name, CertDir string
 	// Held are the addresses that the machine has.

@@ -13,9 +13,9 @@ import (
 
 // Ignored returns the cause and its fix, or "". It looks for containerd in dirs, and in the usual places.
 func Ignored(ctx context.Context, on host.Host, dirs []string) string {
-	if !registryconf.HasOwnFiles(ctx, host.AsFiles(on)) {
+	if !registryconf.HasOwnFiles(ctx, on) {
 		return ""
 	}
 	program := nodefiles.Program(ctx, on, "containerd", slices.Concat(dirs, kubeletunit.ProgramDirs()))
-	return registryconf.Ask(ctx, host.AsMachine(on), program).Ignored
+	return registryconf.Ask(ctx, on, program).Ignored
 }

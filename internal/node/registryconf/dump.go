@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 const (
@@ -57,7 +57,7 @@ func parse(text string) (d dump) {
 }
 
 // find says where the configuration has matching lines, as " in FILE, line 3"; "" if it finds none.
-func (d dump) find(ctx context.Context, files ports.Files, wanted *regexp.Regexp) string {
+func (d dump) find(ctx context.Context, files host.Reader, wanted *regexp.Regexp) string {
 	var places []string
 	for _, file := range d.files(ctx, files) {
 		data, _ := files.ReadFile(ctx, file) // the message is right without it
@@ -75,7 +75,7 @@ func (d dump) find(ctx context.Context, files ports.Files, wanted *regexp.Regexp
 }
 
 // files returns those that containerd has read.
-func (d dump) files(ctx context.Context, files ports.Files) []string {
+func (d dump) files(ctx context.Context, files host.Reader) []string {
 	list := []string{mainFile}
 	for _, pattern := range d.imports {
 		if !path.IsAbs(pattern) {

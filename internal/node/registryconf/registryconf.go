@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 // Dir has a hosts.toml for each registry.
@@ -26,7 +26,7 @@ type Use struct {
 }
 
 // Ask has the program merge, and migrate, its configuration files, as it does when it starts.
-func Ask(ctx context.Context, on ports.Machine, program string) Use {
+func Ask(ctx context.Context, on host.Machine, program string) Use {
 	if program == "" {
 		return Use{}
 	}
@@ -50,7 +50,7 @@ func Ask(ctx context.Context, on ports.Machine, program string) Use {
 }
 
 // HasOwnFiles reports whether hactl has written settings for a registry.
-func HasOwnFiles(ctx context.Context, files ports.Files) bool {
+func HasOwnFiles(ctx context.Context, files host.Reader) bool {
 	dir, _ := files.Stat(ctx, Dir) // most machines have none
 	return slices.ContainsFunc(dir.Names, func(name string) bool {
 		head, _ := files.ReadHead(ctx, path.Join(Dir, name, "hosts.toml"), len(ownHeader))

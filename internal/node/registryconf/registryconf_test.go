@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
@@ -41,7 +40,7 @@ func TestAsk(t *testing.T) {
 		"no dump":                  {"containerd v2.4.2", false, ""},
 	} {
 		m.Handle("containerd", func([]string) ([]byte, error) { return []byte(c.dump), nil })
-		got := Ask(t.Context(), host.AsMachine(m), "containerd")
+		got := Ask(t.Context(), m, "containerd")
 		if got.Reads != c.reads || (got.Ignored == "") != (c.ignored == "") || !strings.Contains(got.Ignored, c.ignored) {
 			t.Errorf("%s: %+v", reason, got)
 		}

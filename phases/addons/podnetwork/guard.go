@@ -78,7 +78,7 @@ func (t *Task) presentGuard(ctx context.Context) (vxlanguard.Settings, error) {
 	}
 	hasEarlierScript := err == nil && !strings.Contains(settings.Data["start.sh"], vxlanguard.RoutesVariable)
 	if hasEarlierScript || t.hasRunHere(ctx, api) {
-		return vxlanguard.ReadRecord(ctx, host.AsMachine(t.Host)).Settings, nil
+		return vxlanguard.ReadRecord(ctx, t.Host).Settings, nil
 	}
 	return vxlanguard.NewSettings(), nil
 }
@@ -177,9 +177,9 @@ func (u *Update) writeScript(ctx context.Context) error {
 
 // removeGuard only warns of rules that stay, so that the reset can end.
 func removeGuard(ctx context.Context, h host.Host) {
-	record := vxlanguard.ReadRecord(ctx, host.AsMachine(h))
+	record := vxlanguard.ReadRecord(ctx, h)
 	for _, family := range vxlanguard.Families() {
-		rules, err := record.Rules(ctx, host.AsMachine(h), family)
+		rules, err := record.Rules(ctx, h, family)
 		isClosed := func(c vxlanguard.Chain) bool { return record.State(family, c) == vxlanguard.Closed }
 		if !slices.ContainsFunc(vxlanguard.Chains(), isClosed) {
 			err = nil // the machine may lack the family

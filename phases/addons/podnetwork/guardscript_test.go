@@ -14,7 +14,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/internal/addons/vxlanguard"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
@@ -132,7 +131,7 @@ func (h scriptHost) pass(env ...string) vxlanguard.Record {
 func (h scriptHost) record() vxlanguard.Record {
 	machine := hosttest.NewMemory()
 	noError(h.T, machine.WriteFile(h.Context(), vxlanguard.RecordFile, []byte(h.read("conflist.guard")), 0o644))
-	return vxlanguard.ReadRecord(h.Context(), host.AsMachine(machine))
+	return vxlanguard.ReadRecord(h.Context(), machine)
 }
 
 // packet is the first one of a connection. Without an interface, it comes through eth0.

@@ -15,7 +15,6 @@ import (
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/machine/machinestate"
 	"github.com/hactl/hactl/internal/node/nodefiles"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/network"
 )
 
@@ -60,7 +59,7 @@ func (p *prober) guardCauses(ctx context.Context, senders tunnelSenders) (causes
 	if !nodefiles.Any(ctx, p.Host, vxlanguard.RecordFile) {
 		return nil
 	}
-	machine := host.AsMachine(p.Host)
+	machine := p.Host
 	record := vxlanguard.ReadRecord(ctx, machine)
 	for _, family := range vxlanguard.Families() {
 		rules, _ := record.Rules(ctx, machine, family) // unread rules prove nothing

@@ -19,7 +19,6 @@ import (
 	"github.com/hactl/hactl/internal/node/cnifiles"
 	"github.com/hactl/hactl/internal/node/kubeletconf"
 	"github.com/hactl/hactl/internal/node/nodefiles"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 // hostCauses returns what this machine has that can break paths.
@@ -88,7 +87,7 @@ func (p *prober) filterCauses(ctx context.Context) (causes []Cause) {
 	}
 	kind := firewall.Active(ctx, p.Host)
 	// A firewall that has let the check pass may admit the traffic by other rules. The record shows what it has lost.
-	if kind == firewall.None || machinestate.IsRecorded(ctx, host.AsFiles(p.Host)) {
+	if kind == firewall.None || machinestate.IsRecorded(ctx, p.Host) {
 		return causes
 	}
 	const kubeletPort = 10250

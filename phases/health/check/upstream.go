@@ -14,7 +14,6 @@ import (
 	"github.com/hactl/hactl/internal/machine/resolver"
 	"github.com/hactl/hactl/internal/node/kubeletconf"
 	"github.com/hactl/hactl/internal/port/cri"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 // forwardsAsHost matches a Corefile that takes its servers from the pod's resolv.conf.
@@ -22,7 +21,7 @@ var forwardsAsHost = regexp.MustCompile(`(?m)^\s*forward\s+\.\s+/etc/resolv\.con
 
 // tryUpstream tries name servers only where they have changed.
 func (p *prober) tryUpstream(ctx context.Context) Observation {
-	former, present := machinestate.LostNameServers(ctx, host.AsMachine(p.Host), p.Network.Dial)
+	former, present := machinestate.LostNameServers(ctx, p.Host, p.Network.Dial)
 	if former == nil {
 		return p.tryForwarding(ctx)
 	}

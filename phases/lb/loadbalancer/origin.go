@@ -31,7 +31,7 @@ func (t *Task) readFile(ctx context.Context) (currentFile, error) {
 	f := currentFile{data: data, exists: true, origin: lbfiles.OriginOf(data)}
 	if f.origin == lbfiles.Foreign {
 		file := linux.ConfigFile{Program: string(t.Program), Path: t.Program.File(), Data: data}
-		f.stock = linux.IsAsShipped(ctx, host.AsMachine(t.Host), file)
+		f.stock = linux.IsAsShipped(ctx, t.Host, file)
 	}
 	return f, nil
 }

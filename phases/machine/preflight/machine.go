@@ -13,12 +13,11 @@ import (
 	"github.com/hactl/hactl/internal/machine/forwarding"
 	"github.com/hactl/hactl/internal/machine/linux"
 	"github.com/hactl/hactl/internal/node/requirements"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 // privileged reports an effective user other than root.
 func (i *inspection) privileged(ctx context.Context) error {
-	root, err := linux.IsRoot(ctx, host.AsFiles(i.Host))
+	root, err := linux.IsRoot(ctx, i.Host)
 	if err != nil || root {
 		return err
 	}
@@ -40,7 +39,7 @@ func (t *Task) memory(ctx context.Context) error {
 
 // swap reports swap as a failure unless the kubelet is configured to accept it.
 func (t *Task) swap(ctx context.Context) error {
-	spaces, err := linux.SwapSpaces(ctx, host.AsFiles(t.Host))
+	spaces, err := linux.SwapSpaces(ctx, t.Host)
 	if len(spaces) == 0 {
 		return err
 	}
@@ -50,7 +49,7 @@ func (t *Task) swap(ctx context.Context) error {
 	}
 	const accept = "configure the kubelet to accept it: failSwapOn: false in a KubeletConfiguration in the file of --config"
 	why := errors.New("the kubelet does not start with swap on")
-	if linux.InContainer(ctx, host.AsFiles(t.Host)) { // the swap is its host's
+	if linux.InContainer(ctx, t.Host) { // the swap is its host's
 		return fault(what, why, accept)
 	}
 	return fault(what, why, "turn it off, now and after a reboot: hactl node prepare phase swap", "or "+accept)

@@ -15,7 +15,6 @@ import (
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/machine/linux"
 	"github.com/hactl/hactl/internal/node/nodefiles"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 const (
@@ -37,24 +36,24 @@ func (t *Task) exists(ctx context.Context, paths ...string) bool {
 }
 
 func (t *Task) isRoot(ctx context.Context) bool {
-	root, _ := linux.IsRoot(ctx, host.AsFiles(t.Host))
+	root, _ := linux.IsRoot(ctx, t.Host)
 	return root
 }
 
 func (t *Task) readSysctl(ctx context.Context, setting string) (string, error) {
-	return linux.ReadSysctl(ctx, host.AsFiles(t.Host), setting)
+	return linux.ReadSysctl(ctx, t.Host, setting)
 }
 
 // mayLowerOOMScore reports whether services have CAP_SYS_RESOURCE.
 func (t *Task) mayLowerOOMScore(ctx context.Context) bool {
 	const capSysResource = 1 << 24
-	bounding, _ := linux.ProcessStatus(ctx, host.AsFiles(t.Host), "1", "CapBnd")
+	bounding, _ := linux.ProcessStatus(ctx, t.Host, "1", "CapBnd")
 	set, err := strconv.ParseUint(strings.Join(bounding, ""), 16, 64)
 	return err != nil || set&capSysResource != 0
 }
 
 func (t *Task) inContainer(ctx context.Context) bool {
-	return linux.InContainer(ctx, host.AsFiles(t.Host))
+	return linux.InContainer(ctx, t.Host)
 }
 
 func (t *Task) hasSELinux(ctx context.Context) bool { return t.exists(ctx, "/sys/fs/selinux/enforce") }

@@ -180,7 +180,7 @@ func (t *Task) KernelDamage(ctx context.Context) (swap bool, modules []string) {
 	if t.Prepared(ctx) {
 		modules = t.missingModules(ctx)
 	}
-	hasOwnSwap := linux.SwapIsOn(ctx, host.AsFiles(t.Host)) && !t.inContainer(ctx)
+	hasOwnSwap := linux.SwapIsOn(ctx, t.Host) && !t.inContainer(ctx)
 	if !hasOwnSwap || t.kubeletAcceptsSwap(ctx) {
 		return false, modules
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/hactl/hactl/internal/machine/linux"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/node/runtimeconf"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 const (
@@ -67,7 +66,7 @@ func (t *Task) managesPackaged(ctx context.Context) bool {
 		return false
 	}
 	file := linux.ConfigFile{Program: "containerd", Path: containerdConfig, Data: []byte(settings)}
-	unedited := linux.IsAsShippedByDebian(ctx, host.AsMachine(t.Host), file)
+	unedited := linux.IsAsShippedByDebian(ctx, t.Host, file)
 	return unedited || !t.exists(ctx, containerdConfig)
 }
 

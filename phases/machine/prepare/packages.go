@@ -47,7 +47,7 @@ func (t *Task) requiredPrograms(ctx context.Context) []string {
 
 func (t *Task) packageManager(ctx context.Context) linux.PackageManager {
 	hasProgram := func(name string) bool { return t.find(ctx, name) != "" }
-	return linux.FindPackageManager(ctx, host.AsFiles(t.Host), hasProgram)
+	return linux.FindPackageManager(ctx, t.Host, hasProgram)
 }
 
 // missingPackages returns the names of programs instead if the package manager is unknown.
@@ -119,7 +119,7 @@ func (t *Task) installPackages(ctx context.Context, names ...string) error {
 		// One dead source fails the update, but the others may have the packages.
 		workflow.Warn(ctx, manager.Name+" update failed: "+textfile.Foreign(err.Error()))
 	}
-	names = manager.Choose(ctx, host.AsMachine(t.Host), names)
+	names = manager.Choose(ctx, t.Host, names)
 	list = strings.Join(names, " ")
 	if err := t.runManager(ctx, manager, slices.Concat(manager.Install, names)); err != nil {
 		return faults.CodeFailed.Fault("cannot install the packages "+list, err,

@@ -12,7 +12,6 @@ import (
 	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/state"
 )
 
@@ -194,7 +193,7 @@ func (c *Configuration) applyProxy(ctx context.Context) error {
 // absentPackages returns the wanted ones that are not installed, and that of sysctl if it is needed.
 func (c *Configuration) absentPackages(ctx context.Context) []string {
 	manager := c.packageManager(ctx)
-	names := manager.Absent(ctx, host.AsMachine(c.Host), c.Settings.Packages)
+	names := manager.Absent(ctx, c.Host, c.Settings.Packages)
 	if len(c.Settings.Sysctls) > 0 && c.find(ctx, "sysctl") == "" {
 		return append(names, manager.Packages("sysctl")...)
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/node/registryconf"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 const (
@@ -77,7 +76,7 @@ func (c *Configuration) registryUse(ctx context.Context) registryconf.Use {
 	if !hasSettings || !c.usesContainerd() {
 		return registryconf.Use{}
 	}
-	return registryconf.Ask(ctx, host.AsMachine(c.Host), c.find(ctx, "containerd"))
+	return registryconf.Ask(ctx, c.Host, c.find(ctx, "containerd"))
 }
 
 func (c *Configuration) noteOnce(note string) {

@@ -38,7 +38,7 @@ func swapPhase() workflow.Phase[Task] {
 			if t.inContainer(ctx) || t.kubeletAcceptsSwap(ctx) {
 				return workflow.Done, nil
 			}
-			on := linux.SwapIsOn(ctx, host.AsFiles(t.Host))
+			on := linux.SwapIsOn(ctx, t.Host)
 			table := t.text(ctx, fstab)
 			return workflow.DoneIf(!on && withoutSwap(table) == table && len(t.swapServices(ctx)) == 0, nil)
 		},

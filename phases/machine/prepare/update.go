@@ -130,7 +130,7 @@ func (t *Task) Survey(ctx context.Context) map[string]nodeinfo.Program {
 }
 
 func (t *Task) isPackaged(ctx context.Context, file string) bool {
-	return t.packageManager(ctx).Owns(ctx, host.AsMachine(t.Host), file)
+	return t.packageManager(ctx).Owns(ctx, t.Host, file)
 }
 
 // UpdatePhases is node update, for the software of one machine.

@@ -9,12 +9,11 @@ import (
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/node/ownaddress"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/port/host"
 )
 
 // knownAs returns the old address in the place of a new one that someone has written into a manifest by hand.
 func (t *Task) knownAs(ctx context.Context, named netip.Addr) netip.Addr {
-	own := ownaddress.Host{Files: host.AsMachine(t.Host), Name: t.Name, CertDir: t.CertDir, Held: t.Addresses}.Judge(ctx, named)
+	own := ownaddress.Host{Files: t.Host, Name: t.Name, CertDir: t.CertDir, Held: t.Addresses}.Judge(ctx, named)
 	if own.ByHand {
 		return own.Known
 	}

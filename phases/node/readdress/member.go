@@ -13,7 +13,6 @@ import (
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/machine/crashlog"
 	"github.com/hactl/hactl/internal/node/nodefiles"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/wait"
 	"github.com/hactl/hactl/internal/state"
 )
@@ -33,7 +32,7 @@ func (t *Task) memberFlags(ctx context.Context) (membership.Flags, error) {
 func (t *Task) getsNewMember(ctx context.Context, flags membership.Flags) bool {
 	lacksUnit := t.Service != nil && len(t.Units) == 0
 	wouldJoin := flags("initial-cluster-state") == "existing" && !nodefiles.Any(ctx, t.Host, flags.LogDir(config.DefaultEtcdDir))
-	return (lacksUnit || wouldJoin) && state.Unfinished(ctx, host.AsFiles(t.Host), t.CertDir).Of(state.Recovery, state.Replacement) != nil
+	return (lacksUnit || wouldJoin) && state.Unfinished(ctx, t.Host, t.CertDir).Of(state.Recovery, state.Replacement) != nil
 }
 
 // member returns the flags of this node's etcd member and the owner of its data, nil if the node

@@ -227,7 +227,7 @@ func (t *Task) findTmp(ctx context.Context, f *found) error {
 }
 
 func (t *Task) findNotes(ctx context.Context, f *found) error {
-	for _, file := range state.Leftovers(ctx, host.AsFiles(t.Host)) {
+	for _, file := range state.Leftovers(ctx, t.Host) {
 		ofEtcdHost := f.says.External && strings.Contains(file, "etcd") // which the reset leaves running
 		if path.Dir(file) != config.ManifestsDir && !ofEtcdHost && nodefiles.Any(ctx, t.Host, file) {
 			f.evidence = append(f.evidence, file)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/machine/linux"
-	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/workflow"
 )
 
@@ -48,7 +47,7 @@ func PreflightPhase() workflow.Phase[Task] {
 
 // root returns a fault unless the effective user is root.
 func (t *Task) root(ctx context.Context) error {
-	root, err := linux.IsRoot(ctx, host.AsFiles(t.Host))
+	root, err := linux.IsRoot(ctx, t.Host)
 	if err != nil || root {
 		return err
 	}

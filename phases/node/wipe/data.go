@@ -21,7 +21,7 @@ var setAsideName = regexp.MustCompile(`((backup-(log-)?|\.old-)\d{8}-\d{6}(-\d+|
 
 // oldData returns the directories with data that no member uses.
 func (r *Record) oldData(ctx context.Context, files host.Files) (list []string) {
-	for _, held := range state.Holding(ctx, host.AsFiles(files), state.OldData, r.Dirs) {
+	for _, held := range state.Holding(ctx, files, state.OldData, r.Dirs) {
 		list = append(list, held.Path)
 	}
 	if r.LogDir != "" && path.Dir(r.LogDir) != r.dataDir() {

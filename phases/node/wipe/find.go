@@ -37,14 +37,14 @@ func filesIn(ctx context.Context, files host.Files, top string) (list []file) {
 
 // secrets returns what a wipe deletes besides data, keys for encryption at rest and its own record.
 func (r *Record) secrets(ctx context.Context, files host.Files) []state.Held {
-	list := state.Holding(ctx, host.AsFiles(files), state.Secret, r.Dirs)
+	list := state.Holding(ctx, files, state.Secret, r.Dirs)
 	for _, credential := range r.Copies {
 		if nodefiles.Any(ctx, files, credential) {
 			list = append(list, state.Held{Path: credential, Purpose: "the credentials for etcd"})
 		}
 	}
 	if r.Role == nodeinfo.EtcdHost { // no reset has run on it
-		for _, leftover := range state.Leftovers(ctx, host.AsFiles(files)) {
+		for _, leftover := range state.Leftovers(ctx, files) {
 			list = append(list, state.Held{Path: leftover, Purpose: "what an unfinished operation has left"})
 		}
 	}
@@ -78,7 +78,7 @@ func (r *Record) outdatedData(ctx context.Context, files host.Files) (list []str
 
 // places returns where a host has last copies.
 func (r *Record) places(ctx context.Context, files host.Files) []state.Held {
-	list := state.Holding(ctx, host.AsFiles(files), state.LastCopy, r.Dirs)
+	list := state.Holding(ctx, files, state.LastCopy, r.Dirs)
 	for _, dir := range r.SnapshotDirs {
 		if slices.ContainsFunc(list, func(held state.Held) bool { return strings.HasPrefix(dir+"/", held.Path+"/") }) {
 			continue
@@ -131,7 +131,7 @@ const maxKeyFile = 64 << 10
 
 // Kept returns all data and keys that hactl knows a host to have after it has left its cluster.
 func (r *Record) Kept(ctx context.Context, files host.Files) (list []nodeinfo.Kept) {
-	all := slices.Concat(r.places(ctx, files), state.Holding(ctx, host.AsFiles(files), state.Secret, r.Dirs))
+	all := slices.Concat(r.places(ctx, files), state.Holding(ctx, files, state.Secret, r.Dirs))
 	for _, dir := range r.oldData(ctx, files) {
 		all = append(all, state.Held{Path: dir, Purpose: "data of etcd or SQLite that was moved aside"})
 	}
