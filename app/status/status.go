@@ -1,4 +1,11 @@
 // Package status has the use case hactl status.
+//
+// Findings are made in four places:
+//
+//	phases/health/judge.go  symptoms in the report's tables: nodes, etcd, API servers, certificates
+//	checks.go               all else that one node can see
+//	phases/repair           damage: causes with a remedy, which come before the symptoms that they explain
+//	app/cluster             what takes several hosts to see, such as a split of etcd
 package status
 
 import (

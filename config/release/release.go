@@ -1,6 +1,13 @@
 // Package release knows how the minor versions of Kubernetes and of etcd differ, and which releases of
 // other software hactl installs. Other packages ask it instead of comparing a version with a constant.
 // It describes defaults: what an existing cluster has is in that cluster's manifests.
+//
+// Two coming versions need more work than a record in table.go:
+//
+//   - v1.39's kubelet cannot read the checkpoints allocated_pods_state and actuated_pods_state of kubelets before
+//     v1.38. An upgrade must stop at v1.38, or delete both files on the drained node.
+//   - v1.40 makes nftables kube-proxy's default. Upgrades write mode: iptables where the mode was empty, but not into
+//     a ConfigMap that was edited by hand.
 package release
 
 import (

@@ -15,4 +15,10 @@
 //	rebooter, renewer, resetter, caRotator and settler have one file each
 //
 // What needs no builder has a package below this one: diagnosis, labeling, summary and trial.
+//
+// A new planner's method plan is called inside build. A new rule for all plans goes into verify, with a bad plan and
+// a good one in its test.
+//
+// All recoveries have one planner. They differ only in the choice of data, and then share their stages. Members tells
+// every command whether one is unfinished, and all advice about a silent host comes from Members.Silence.
 package plan

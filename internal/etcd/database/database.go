@@ -1,5 +1,7 @@
 // Package database works with the data of an etcd that does not run: it verifies copies of
 // a database, adds what only the log has, and makes a new cluster of them.
+//
+// Parts of it access the machine directly, without a port.
 package database
 
 import (

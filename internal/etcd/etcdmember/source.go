@@ -4,6 +4,8 @@
 //
 // It changes nothing, and neither starts nor stops the member. Each caller says which copies count,
 // and in which order, because that depends on the operation that it continues.
+//
+// Each caller says which copies of the file count, and in which order.
 package etcdmember
 
 import (

@@ -1,5 +1,8 @@
 // Package linux reads what a machine's kernel and package manager say about it, and knows how
 // package managers differ. It changes nothing, and knows none of hactl's own files.
+//
+// A package manager has its record in a file of its own, an entry in managers, and a host in the tests of prepare. If it
+// uses neither dpkg nor rpm, it also needs a database. A program that prepare installs needs its package in each record.
 package linux
 
 import (

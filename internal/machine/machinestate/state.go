@@ -3,6 +3,8 @@
 //
 // It knows no faults. A difference is never a failure, and never proof of a cause. What changes with each
 // pod or Service is left out.
+//
+// A part of the machine that is to be recorded and compared is an area, with its weights.
 package machinestate
 
 import (

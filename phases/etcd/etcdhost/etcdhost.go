@@ -3,6 +3,8 @@
 // a further one. It owns how etcd runs on such a host, as a static pod of a kubelet
 // without a cluster or as a service, and the host's data directory. It never
 // touches a kubelet that belongs to a cluster, nor another host's member.
+//
+// It opens its own connections, without a port.
 package etcdhost
 
 import (

@@ -8,6 +8,8 @@
 // of each part, then the parts: etcd.db as etcdctl snapshot save writes it, the
 // configuration of the cluster below cluster, files of the node below node, and their modes
 // below attributes.
+//
+// Parts of it access the machine directly, without a port.
 package snapshot
 
 import (

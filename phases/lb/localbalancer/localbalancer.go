@@ -1,6 +1,8 @@
 // Package localbalancer is the phase family of the node-local balancer: a proxy on the
 // loopback address of a node, through which the kubelet reaches any API server that
 // works. It follows the cluster's API servers and keeps their list for the next start.
+//
+// It opens its own connections, without a port.
 package localbalancer
 
 import (

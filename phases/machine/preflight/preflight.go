@@ -2,6 +2,8 @@
 // says everything that is wrong in one report. It owns the checks that need
 // only the machine, its container runtime and name resolution; checks of
 // other families come in through Task.Extra. It mends nothing.
+//
+// Parts of it access the machine directly, without a port.
 package preflight
 
 import (
