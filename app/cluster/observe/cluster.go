@@ -31,8 +31,29 @@ func Status(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.H
 	return firstStatus(ctx, planes, "status", "--skip-diff")
 }
 
-// patientStatus is how long a second attempt at a status may take.
-const patientStatus = "15s"
+const (
+	// patientStatus is how long a further attempt at a status may take.
+	patientStatus = "15s"
+	// patientAttempts is how many of those a busy host gets.
+	patientAttempts = 4
+)
+
+// askPatiently returns a status that has had more time, or the given one. A host that runs out of time takes slow
+// members and services for dead, so its findings are asked for again.
+func askPatiently(ctx context.Context, h *fleet.Host, s *health.Status, args []string) *health.Status {
+	for range patientAttempts {
+		again, err := fleet.Ask[health.Status](ctx, h, slices.Concat(args, []string{"--timeout", patientStatus})...)
+		if err != nil {
+			break
+		}
+		s = again
+		isInDoubt := s.Report != nil && s.Incomplete && len(s.Findings) > 0 && s.Nodes.Error == ""
+		if !isInDoubt {
+			break
+		}
+	}
+	return s
+}
 
 // onlySlow reports whether more time could complete a status, or get an answer from the etcd member
 // of a control plane that answers itself.
@@ -52,9 +73,7 @@ func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (sta
 		s, err := fleet.Ask[health.Status](ctx, h, args...)
 		if err == nil && !waited && onlySlow(s, planes) {
 			waited = true
-			if again, err := fleet.Ask[health.Status](ctx, h, append(args, "--timeout", patientStatus)...); err == nil {
-				s = again
-			}
+			s = askPatiently(ctx, h, s, args)
 		}
 		if err == nil && s.Report != nil {
 			h.Origin().Findings(s.Findings)
