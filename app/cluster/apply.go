@@ -54,7 +54,7 @@ func (in Input) apply() operation {
 		annotate: func(_ context.Context, _ *fleet.Fleet, r *Result, s *health.Status) {
 			r.Cluster = summarize(in.Spec, s)
 		},
-		purpose:  purpose{mends: isDamageOrEndpoint},
+		purpose:  purpose{mends: isDamageOrEndpoint, appliesFile: true},
 		diagnose: true,
 		balances: true,
 		records:  true,

@@ -127,8 +127,6 @@ func isDamageOrEndpoint(c concern) bool {
 	return c.damage != nil && !isForPlans(*c.damage) || c.is(faults.EndpointDown)
 }
 
-func lacksProtection(c concern) bool { return c.is(faults.ProtectionOff) }
-
 func differsFromFile(c concern) bool { return c.is(faults.ProtectionOff, faults.CopiesDiffer) }
 
 // isForRepair leaves out what only another command can end.

@@ -32,8 +32,7 @@ const (
 // ChangeEncryption takes the control planes through all stages of a change of encryption at rest.
 func ChangeEncryption(ctx context.Context, in Input, c EncryptionChange) (*Result, error) {
 	return in.change(ctx, operation{
-		plan:    func(s *view.State) (*step.Plan, error) { return plan.ChangeEncryption(in.Spec, s, in.Options, c) },
-		purpose: purpose{announces: lacksProtection},
+		plan: func(s *view.State) (*step.Plan, error) { return plan.ChangeEncryption(in.Spec, s, in.Options, c) },
 	})
 }
 

@@ -69,7 +69,9 @@ type purpose struct {
 	mends func(concern) bool
 	// announces selects what the command may bring about, and leaves to another.
 	announces func(concern) bool
-	recovers  bool
+	// appliesFile says that the command is there to make the cluster match the file.
+	appliesFile bool
+	recovers    bool
 }
 
 // ending is what the diagnosis after a run is weighed against.
@@ -284,7 +286,7 @@ func (in Input) announced(e ending, seen *observe.Examination, concerns []concer
 			aside[c.Node] = true
 		}
 	}
-	awaitsNetwork := in.awaitsPodNetwork(e.before, seen.Status)
+	awaitsNetwork := in.awaitsPodNetwork(e.before, seen.Status) || e.plan.LacksPodNetwork && !e.appliesFile
 	isAllTainted := func(p check.Problem) bool { return p.Code == check.CodeAllTainted }
 	takesNoPods := e.plan.Check != nil && slices.ContainsFunc(e.plan.Check.Problems, isAllTainted)
 	isRotating := seen.Status != nil && seen.Status.Rotation != nil
@@ -292,11 +294,13 @@ func (in Input) announced(e ending, seen *observe.Examination, concerns []concer
 		lacksNode := takesNoPods && c.isOfPods(check.DNSPods) && len(c.Affected) == 0
 		isRotation := isRotating && c.damage != nil && c.damage.Kind == nodeinfo.KindCommand && c.Thing == state.CARotation.Rule().Title
 		needsNetwork := c.isOfPods(check.DNSPods, check.SystemPods)
-		lacksNetwork := awaitsNetwork && (needsNetwork || c.is(faults.MachineDown) && seen.Status.OnlyLacksPods(c.Node))
+		lacksNetwork := awaitsNetwork && (needsNetwork || c.is(faults.MachineDown) && seen.Status != nil && seen.Status.OnlyLacksPods(c.Node))
 		isAllAside := len(c.Affected) > 0 && !slices.ContainsFunc(c.Affected, func(node string) bool { return !aside[node] })
 		followsHost := aside[c.Node] || isAllAside || c.is(faults.AddressDead) && in.mayServeEndpoint(aside, seen.Status)
 		isOfCommand := isRotation || e.announces != nil && e.announces(c)
-		return followsHost || lacksNetwork || lacksNode || isOfCommand
+		isForApply := !e.appliesFile && differsFromFile(c)
+		isExpected := lacksNetwork || lacksNode || isOfCommand
+		return followsHost || isForApply || isExpected
 	}
 }
 

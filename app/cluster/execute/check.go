@@ -119,6 +119,7 @@ func (x *executor) checkAll(ctx context.Context, s step.Step) error {
 		return err
 	}
 	if r.NoPodNetwork {
+		x.plan.LacksPodNetwork = true
 		x.plan.Caveats = append(x.plan.Caveats, plan.NoPodNetwork)
 		return nil
 	}

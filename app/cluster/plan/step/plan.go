@@ -67,6 +67,8 @@ type Plan struct {
 	Rescues bool `json:"-"`
 	// Caveats are those notes that still hold after the run, although no later plan has them.
 	Caveats []string `json:"-"`
+	// LacksPodNetwork says that the check has found none.
+	LacksPodNetwork bool `json:"-"`
 	// Settled is what the record may forget once an apply has reported Left.
 	Settled spec.Inventory `json:"-"`
 	// Postponed are the addons that Skipped has.
