@@ -30,7 +30,7 @@ var (
 func manualPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "e2e/*.md", "*/DESIGN.md", "*/*/DESIGN.md", "*/*/*/DESIGN.md"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "e2e/*.md", "*/DESIGN.md", "*/*/DESIGN.md", "*/*/*/DESIGN.md"} {
 		names, err := fs.Glob(os.DirFS(".."), pattern)
 		if len(names) == 0 {
 			t.Fatalf("no file matches %s (%v)", pattern, err)

@@ -55,6 +55,7 @@ func TestResultsAreRendered(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		data = bytes.ReplaceAll(data, []byte("RunE: f.runs(h, "), nil) // of the cluster commands, which calls h.Runs
 		if at := unrendered.Find(data); at != nil {
 			t.Errorf("%s prints by itself (%q): return a result from cli.Program.Runs", file, at)
 		}

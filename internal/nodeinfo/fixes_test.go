@@ -55,7 +55,7 @@ func TestRewordedFixKeepsItsCommand(t *testing.T) {
 	d := DownHost{Host: "a", Fix: faults.Offer(faults.Here.Run("old words", "a && b"))}
 	d.Fix[0].Text = "new words"
 	const want = `{"host":"a","fix":["new words: a && b"],"actions":[{"text":"new words","command":"a && b"}]}`
-	if data, err := faults.encode(d); err != nil || string(data) != want {
+	if data, err := d.MarshalJSON(); err != nil || string(data) != want {
 		t.Errorf("got %s, %v", data, err)
 	}
 }

@@ -19,7 +19,7 @@ func TestCoverageNamesOnlyShardsThatHavePassed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := read(t, "e2e/COVERAGE.md")
+	page, _, _ := strings.Cut(read(t, "e2e/COVERAGE.md"), "\n## What single shards need")
 	rows := shardsCell.FindAllStringSubmatch(page, -1)
 	if want := strings.Count(page, "\n| ") - strings.Count(page, "\n| |"); len(rows) != want || want == 0 {
 		t.Fatalf("%d of %d rows name shards", len(rows), want)

@@ -1,6 +1,6 @@
 # VXLAN has no authentication, and a node forwards whatever it gets for a pod. These functions keep strangers out of
 # both. The table mangle comes before the rules of any firewall or policy controller, and RETURN leaves the verdict
-# to those. The package internal/vxlanguard describes the chains and the variables, and reads the record.
+# to those. The package vxlanguard describes the chains and the variables, and reads the record.
 
 : "${NET_DIR:=/sys/class/net}" "${NET_CONF:=/etc/kube-flannel/net-conf.json}"
 
