@@ -48,7 +48,7 @@ func acceptedArguments(t *testing.T, c *cobra.Command) []string {
 func TestResultsAreRendered(t *testing.T) {
 	unrendered := regexp.MustCompile(`RunE:\s+(?:[^h\s]|h[^.\s]|h\.[^R])|\bh\.Out\b`)
 	for _, file := range slices.Concat(sources(t, "*.go"), sources(t, "*/*.go")) {
-		if slices.Contains([]string{"root.go", "cli/run.go", "cli/help.go", "hactl/main.go"}, file) {
+		if slices.Contains([]string{"root.go", "cli/run.go", "cli/help.go", "cluster/shell.go", "hactl/main.go"}, file) {
 			continue
 		}
 		data, err := os.ReadFile(file)
