@@ -153,7 +153,7 @@ func TestHealthURLGetsTheHeadersOfItsProbe(t *testing.T) {
 	t.Cleanup(server.Close)
 	actual, closePorts := app.New("")
 	t.Cleanup(closePorts)
-	port := intstr.FromInt(int(netip.MustParseAddrPort(server.Listener.Addr().String()).Port()))
+	port := intstr.FromInt32(int32(netip.MustParseAddrPort(server.Listener.Addr().String()).Port()))
 	probe := func(token string) *corev1.Probe {
 		headers := []corev1.HTTPHeader{{Name: "authorization", Value: "Bearer " + token}, {Name: "Host", Value: "api"}}
 		return &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Port: port, HTTPHeaders: headers}}}
