@@ -298,7 +298,7 @@ func (in Input) announced(e ending, seen *observe.Examination, concerns []concer
 		isAllAside := len(c.Affected) > 0 && !slices.ContainsFunc(c.Affected, func(node string) bool { return !aside[node] })
 		followsHost := aside[c.Node] || isAllAside || c.is(faults.AddressDead) && in.mayServeEndpoint(aside, seen.Status)
 		isOfCommand := isRotation || e.announces != nil && e.announces(c)
-		isForApply := !e.appliesFile && differsFromFile(c)
+		isForApply := !e.appliesFile && c.is(faults.ProtectionOff)
 		isExpected := lacksNetwork || lacksNode || isOfCommand
 		return followsHost || isForApply || isExpected
 	}

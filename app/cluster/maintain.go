@@ -46,7 +46,7 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 		minority: true,
 		plan:     func(s *view.State) (*step.Plan, error) { return plan.Recover(in.Spec, s, in.Options, named.Snapshot) },
 		annotate: in.noteLeftOut,
-		purpose:  purpose{mends: isOutage, recovers: true},
+		purpose:  purpose{mends: isOutage, announces: differsFromFile, recovers: true},
 		records:  true,
 	}
 	if isPath(from.File) {

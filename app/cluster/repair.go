@@ -368,7 +368,7 @@ func (run *repairRun) end(ctx context.Context, r *RepairResult, seen *observe.Ex
 		}
 		return context.Cause(ctx)
 	}
-	e := ending{purpose: purpose{mends: isForRepair}, before: run.before, plan: &r.Plan}
+	e := ending{purpose: purpose{mends: isForRepair, announces: differsFromFile}, before: run.before, plan: &r.Plan}
 	e.hasFailed = isExplained || r.Check != nil && !r.Check.Works
 	if isExplained { // the result leads to the cause
 		e.purpose = purpose{announces: func(concern) bool { return true }}
