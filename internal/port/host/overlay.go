@@ -271,7 +271,7 @@ func (o *Overlay) mkdir(ctx context.Context, path string, perm fs.FileMode) erro
 		return nil
 	case err == nil:
 		return &fs.PathError{Op: "mkdir", Path: path, Err: syscall.ENOTDIR}
-	case !errors.Is(err, fs.ErrNotExist):
+	case !errors.Is(err, fs.ErrNotExist), path == filepath.Dir(path): // a canceled context can have that cause too
 		return err
 	}
 	if err := o.mkdir(ctx, filepath.Dir(path), perm); err != nil {
