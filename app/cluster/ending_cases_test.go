@@ -186,9 +186,9 @@ func TestHostThatFallsSilentInTheEndingFailsTheRunUnlessItReturns(t *testing.T) 
 					return
 				}
 				status.Starting = []string{"coredns-1"}
-				time.AfterFunc(time.Second, func() { s.powerOff("worker-1") })
+				time.AfterFunc(time.Second, func() { s.Meanwhile(func() { s.powerOff("worker-1") }) })
 				if returns {
-					time.AfterFunc(30*time.Second, func() { s.powerOn("worker-1") })
+					time.AfterFunc(30*time.Second, func() { s.Meanwhile(func() { s.powerOn("worker-1") }) })
 				}
 			})
 			o.exits(want)

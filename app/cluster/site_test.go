@@ -100,7 +100,7 @@ func (s *site) input() cluster.Input {
 	}
 	for _, h := range in.Spec.Hosts {
 		if s.Machines[h.Name] == nil && s.at(h.Address.String()) == nil {
-			s.Install(h.Name, h.Address.String())
+			s.Meanwhile(func() { s.Install(h.Name, h.Address.String()) })
 		}
 	}
 	open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("hactl")), nil }

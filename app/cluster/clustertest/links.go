@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/hactl/hactl/phases/health"
 )
@@ -38,6 +39,7 @@ func (w *World) stalledPeers(m *Machine) (addresses []string) {
 			addresses = append(addresses, other.Addresses[0])
 		}
 	}
+	slices.Sort(addresses)
 	return addresses
 }
 
@@ -50,5 +52,6 @@ func (w *World) peersOf(m *Machine) []string {
 			peers = append(peers, cmp.Or(other.MemberName, name))
 		}
 	}
+	slices.Sort(peers)
 	return peers
 }

@@ -135,7 +135,7 @@ func (w *World) etcd() health.Etcd {
 	if s := w.split(); s != nil {
 		return health.Etcd{Error: s.What(), Split: s, External: e.External}
 	}
-	for name := range w.Members {
+	for _, name := range slices.Sorted(maps.Keys(w.Members)) {
 		m := health.Member{Name: cmp.Or(w.Machines[name].MemberName, name), Role: "follower", Address: w.Machines[name].Addresses[0]}
 		if w.Machines[name].Role == nodeinfo.EtcdHost {
 			m.Version = w.Machines[name].EtcdVersion
@@ -167,8 +167,8 @@ func (p *process) status() error {
 			}
 		}
 	}
-	for id, description := range p.Tokens {
-		r.Tokens.Items = append(r.Tokens.Items, health.Token{ID: id, Description: description})
+	for _, id := range slices.Sorted(maps.Keys(p.Tokens)) {
+		r.Tokens.Items = append(r.Tokens.Items, health.Token{ID: id, Description: p.Tokens[id]})
 	}
 	var outdated []string
 	p.Applications.NodesListed += len(p.Nodes)

@@ -23,7 +23,7 @@ import (
 )
 
 // World is a set of machines with at most one cluster. Tests may use its fields between runs,
-// and within Before.
+// and within Before and Meanwhile.
 type World struct {
 	// IsForeign says that another tool has created the cluster.
 	IsForeign bool
@@ -263,6 +263,13 @@ func (w *World) changed(change string) {
 	if w.After != nil {
 		w.After(change)
 	}
+}
+
+// Meanwhile changes the world from outside of Before and Hinder, while a run or its timers may be at work.
+func (w *World) Meanwhile(change func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	change()
 }
 
 // Install adds a bare machine, or wipes one.
