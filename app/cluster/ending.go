@@ -294,7 +294,8 @@ func (in Input) announced(e ending, seen *observe.Examination, concerns []concer
 		lacksNode := takesNoPods && c.isOfPods(check.DNSPods) && len(c.Affected) == 0
 		isRotation := isRotating && c.damage != nil && c.damage.Kind == nodeinfo.KindCommand && c.Thing == state.CARotation.Rule().Title
 		needsNetwork := c.isOfPods(check.DNSPods, check.SystemPods)
-		lacksNetwork := awaitsNetwork && (needsNetwork || c.is(faults.MachineDown) && seen.Status != nil && seen.Status.OnlyLacksPods(c.Node))
+		onlyLacksPods := c.is(faults.MachineDown) && seen.Status != nil && seen.Status.OnlyLacksPods(c.Node)
+		lacksNetwork := awaitsNetwork && (needsNetwork || onlyLacksPods)
 		isAllAside := len(c.Affected) > 0 && !slices.ContainsFunc(c.Affected, func(node string) bool { return !aside[node] })
 		followsHost := aside[c.Node] || isAllAside || c.is(faults.AddressDead) && in.mayServeEndpoint(aside, seen.Status)
 		isOfCommand := isRotation || e.announces != nil && e.announces(c)
