@@ -61,11 +61,11 @@ func (d *DownHost) UnmarshalJSON(data []byte) error {
 	return faults.DecodeFixes(data, (*fields)(d), &d.Fix)
 }
 
-// UnreadyWorkload is a workload with pods, of which none is ready.
+// UnreadyWorkload is a workload that wants pods, and has no ready one.
 type UnreadyWorkload struct {
 	// Workload has the kind, the namespace and the name.
 	Workload string `json:"workload"`
-	// Why is the state of one of its pods, with the scheduler's reason if no node takes it. Only the first 100 have one.
+	// Why is the state of one of its pods, with the scheduler's reason if no node takes it, or why it has no pod. Only the first 100 have one.
 	Why string `json:"why,omitempty"`
 }
 

@@ -21,7 +21,7 @@ type Census struct {
 	Unready   []nodeinfo.UnreadyWorkload
 }
 
-// TakeCensus reads each pod once, and no controller.
+// TakeCensus reads each pod once, and each controller of Kubernetes.
 func TakeCensus(ctx context.Context, api kube.API, now time.Time) (Census, error) {
 	c := census{
 		now: now, nodes: map[string]nodeinfo.Exposure{}, ready: map[string]int{}, stuck: map[string]string{},
@@ -31,6 +31,9 @@ func TakeCensus(ctx context.Context, api kube.API, now time.Time) (Census, error
 		c.add(p)
 		return true
 	})
+	if err == nil {
+		err = c.addPodless(ctx, api)
+	}
 	if err != nil {
 		return Census{}, err
 	}
@@ -57,7 +60,7 @@ type census struct {
 	now     time.Time
 	nodes   map[string]nodeinfo.Exposure
 	ready   map[string]int
-	stuck   map[string]string // by workload, why one of its pods is not ready
+	stuck   map[string]string // by workload, why one of its pods is not ready, or why it has none
 	here    map[placed]int
 	proxies map[string]proxies // by node
 }

@@ -45,7 +45,7 @@ func whyStuck(p *corev1.Pod, now time.Time) string {
 	return p.Name + " stays unready"
 }
 
-// unready returns the workloads that have a stuck pod and no ready one, in the order of their names.
+// unready returns the workloads that are stuck and have no ready pod, in the order of their names.
 func (c *census) unready() (list []nodeinfo.UnreadyWorkload) {
 	for workload, why := range c.stuck {
 		if c.ready[workload] == 0 {
