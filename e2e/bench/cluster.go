@@ -144,18 +144,24 @@ func (b *builder) withCommonFlags(argv []string) []string {
 
 func (b *builder) redactedCommand(argv []string) string { return redacted(b.withCommonFlags(argv)) }
 
-// run runs one command of the tool on a node and measures it.
-func (b *builder) run(ctx context.Context, node string, argv []string) (meter.Result, error) {
-	before, err := b.lab.ProcessorTime()
+// measureInLab measures a command on a node, and the CPU time of all nodes meanwhile.
+func measureInLab(ctx context.Context, lab *nodes.Lab, on *nodes.Node, argv []string) (meter.Result, error) {
+	before, err := lab.ProcessorTime()
 	if err != nil {
 		return meter.Result{}, err
 	}
-	m, err := meter.Measure(ctx, b.lab.Node(node), b.withCommonFlags(argv))
+	m, err := meter.Measure(ctx, on, argv)
 	if err != nil {
 		return m, err
 	}
-	after, err := b.lab.ProcessorTime()
+	after, err := lab.ProcessorTime()
 	m.Used = (after - before).Seconds()
+	return m, err
+}
+
+// run runs one command of the tool on a node and measures it.
+func (b *builder) run(ctx context.Context, node string, argv []string) (meter.Result, error) {
+	m, err := measureInLab(ctx, b.lab, b.lab.Node(node), b.withCommonFlags(argv))
 	if err == nil && m.Code != 0 {
 		var out strings.Builder
 		for _, l := range m.Stdout[max(0, len(m.Stdout)-10):] {

@@ -1,7 +1,8 @@
 //go:build linux
 
 // Command bench compares hactl and kubeadm: alternately, on the same nodes,
-// images, settings and Kubernetes build, each time on clean nodes.
+// images, settings and Kubernetes build, each time on clean nodes. kubeadm has
+// no cluster commands, so those are compared with an earlier hactl.
 //
 // The requirements are those of the lab (see e2e/README.md) and an otherwise
 // idle machine. It writes all measurements to a JSON file, with the times of the
@@ -35,7 +36,7 @@ import (
 // options are the flags.
 type options struct {
 	pairs, otherPairs, warmUp int
-	upgrades                  int
+	upgrades, operations      int
 	balancers, machines       string
 	hactl, baseline           string
 	only, from                string
@@ -54,6 +55,7 @@ func main() {
 	flag.IntVar(&o.otherPairs, "other-pairs", 2, "the same number for all others, and for each datastore; at most that of --pairs")
 	flag.IntVar(&o.warmUp, "warm-up", 1, "number of pairs before them that are discarded")
 	flag.IntVar(&o.upgrades, "upgrades", 1, "number of upgrades by each tool")
+	flag.IntVar(&o.operations, "commands", 3, "number of runs of the cluster commands, by hactl and by the baseline")
 	flag.StringVar(&o.balancers, "balancers", "", "load balancers to measure with, of "+names(balancers)+"; default: all")
 	flag.StringVar(&o.machines, "machines", "", "speeds of the machine to measure, of "+names(speeds)+"; the second one only with the first load balancer; default: all")
 	flag.StringVar(&o.hactl, "hactl", "bin/hactl", "the hactl to measure")
@@ -89,11 +91,14 @@ type part struct {
 // String returns the name.
 func (p part) String() string { return p.name }
 
-var parts = []part{{"clusters", measureClusters}, {"sqlite", measureDatastores}, {"agent", measureAgent}, {"upgrades", measureUpgrades}}
+var parts = []part{
+	{"clusters", measureClusters}, {"sqlite", measureDatastores}, {"agent", measureAgent}, {"upgrades", measureUpgrades},
+	{"commands", measureCommands},
+}
 
 func run(ctx context.Context, o options) (err error) {
-	if o.pairs < 1 || o.otherPairs < 1 || o.warmUp < 0 || o.upgrades < 0 {
-		return errors.New("--pairs and --other-pairs must be at least 1, --warm-up and --upgrades at least 0")
+	if o.pairs < 1 || o.otherPairs < 1 || o.warmUp < 0 || o.upgrades < 0 || o.operations < 0 {
+		return errors.New("--pairs and --other-pairs must be at least 1, --warm-up, --upgrades and --commands at least 0")
 	}
 	var r record
 	chosen, err := choose("--only", o.only, parts)
@@ -134,8 +139,8 @@ func publish(o options, r record) error {
 	return pages.WriteGenerated(o.report, "make bench", text)
 }
 
-// inLab calls measure with a new lab that has hactl and the meter.
-func (o options) inLab(ctx context.Context, r *record, layout nodes.Options, measure func(*bench) error) (err error) {
+// withLab calls use with a new lab.
+func withLab(ctx context.Context, layout nodes.Options, use func(*nodes.Lab) error) (err error) {
 	layout.Name, layout.Progress = "bench", os.Stderr
 	lab, err := nodes.Up(ctx, layout)
 	if err != nil {
@@ -143,19 +148,26 @@ func (o options) inLab(ctx context.Context, r *record, layout nodes.Options, mea
 	}
 	// The lab is taken down even if ctx is done.
 	defer func() { err = errors.Join(err, lab.Down(context.WithoutCancel(ctx))) }()
-	b := &bench{options: o, lab: lab, setting: setting{balancers[0], speeds[0]}}
-	if err := b.install(ctx); err != nil {
-		return err
-	}
-	if r.build, err = hactlBuild(ctx, lab); err != nil {
-		return err
-	}
-	if layout.From == build.Current {
-		if err := r.describe(ctx, lab); err != nil {
+	return use(lab)
+}
+
+// inLab calls measure with a new lab that has hactl and the meter.
+func (o options) inLab(ctx context.Context, r *record, layout nodes.Options, measure func(*bench) error) error {
+	return withLab(ctx, layout, func(lab *nodes.Lab) (err error) {
+		b := &bench{options: o, lab: lab, setting: setting{balancers[0], speeds[0]}}
+		if err := b.install(ctx); err != nil {
 			return err
 		}
-	}
-	return measure(b)
+		if r.build, err = hactlBuild(ctx, lab); err != nil {
+			return err
+		}
+		if layout.From == build.Current {
+			if err := r.describe(ctx, lab); err != nil {
+				return err
+			}
+		}
+		return measure(b)
+	})
 }
 
 // copyProgram copies the program to a temporary file, so that a later build does

@@ -37,7 +37,8 @@ type record struct {
 	Series     []series          // in the order of the settings; the report shows the first in detail
 	Datastores []oneNode         // in the order of the runs, the same number for each datastore
 	Ways       []way
-	Upgrades   []upgrade // in the order of the runs, the same number for each tool
+	Upgrades   []upgrade  // in the order of the runs, the same number for each tool
+	Commands   []operated // the same
 
 	// The builds of hactl that these parts were measured with.
 	DatastoresBuild, WaysBuild, UpgradesBuild string

@@ -25,6 +25,7 @@ func report(r record) string {
 		writeSettings(&b, r.Series)
 	}
 	r.writeUpgrades(&b)
+	r.writeCommands(&b)
 	r.writeDatastores(&b)
 	r.writeWays(&b)
 	return b.String()

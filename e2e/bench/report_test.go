@@ -62,7 +62,25 @@ func exampleRecord() record {
 		slow := map[tool]float64{hactl: 1, kubeadm: 2.5, baseline: 2}[of]
 		r.Upgrades = append(r.Upgrades, upgrade{Tool: of, Writes: 10, Requests: 5000, Failed: int(slow) - 1, Gap: 0.3 * slow, Others: 0.02, Total: 110 * slow, Nodes: map[string]float64{"cp-1": 36 * slow, "cp-2": 35 * slow, "cp-3": 38 * slow, "worker-1": slow}})
 	}
+	for _, noise := range []float64{1, 1.2} {
+		r.Commands = append(r.Commands, exampleCommands(hactl, "v0.2.0", 0.6*noise*noise), exampleCommands(baseline, "v0.0.9", noise))
+	}
 	return r
+}
+
+func exampleCommands(of tool, build string, slow float64) operated {
+	run := operated{Tool: of, Build: build, Others: 0.02, Timings: map[string]timing{}}
+	for i, o := range operations {
+		run.Timings[o.name] = timing{Seconds: slow * float64(10*(i+1)), Used: slow * 20, Peak: int64(60e6 + slow*1e6*float64(i))}
+	}
+	return run
+}
+
+func TestReportOfCommandsWithoutBaseline(t *testing.T) {
+	text := report(record{Commands: []operated{exampleCommands(hactl, "v0.2.0", 1)}})
+	if !strings.Contains(text, "| a new worker | 40.0 s |\n") || strings.Contains(text, "ratio") {
+		t.Errorf("want times without ratios:\n%s", text)
+	}
 }
 
 func TestReport(t *testing.T) {
