@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	file = "internal/release/options/options.txt"
+	file = "config/release/options/options.txt"
 	// releaseLimit is how long the programs of one directory may take.
 	releaseLimit = 10 * time.Minute
 )
