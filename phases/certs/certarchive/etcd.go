@@ -69,7 +69,7 @@ func (q *review) etcd() {
 		switch {
 		case q.Layout.contains(name):
 		case name == "etcd/ca.key":
-			q.add(name, Unwanted, "the key of the CA stays on the first etcd host", q.commandf("rm %s", q.path(name)))
+			q.addRemoval(name, Unwanted, "the key of the CA stays on the first etcd host", q.remove("", name))
 		default:
 			q.add(name, Unknown, "it does not belong to the credentials of etcd", q.unknownFix(name))
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/shell"
 )
 
 // State is the judgement of a file.
@@ -37,6 +38,9 @@ type Finding struct {
 	Fix     string `json:"fix,omitempty"`
 	// Expires is the end of the certificate, nil if the file has none.
 	Expires *time.Time `json:"expires,omitempty"`
+
+	// removal is Fix as data, if that removes files.
+	removal *removal
 }
 
 // Findings is the judgement of a set of files: at least one finding for each file
@@ -65,28 +69,34 @@ func (f Findings) Error() string {
 // all files that must go.
 func (f Findings) Fixes() []string { return f.actions().Texts() }
 
-func (f Findings) actions() (removals faults.Fixes) {
-	var list, gone []string
-	files := map[string][]string{} // by the text before the command
+func (f Findings) actions() (fixes faults.Fixes) {
+	var others, conditions []string
+	paths := map[string][]string{} // by condition
 	for _, x := range f {
-		before, names, ok := strings.Cut(x.Fix, removal)
-		switch {
-		case ok:
-			if files[before] == nil {
-				gone = append(gone, before)
+		switch r := x.removal; {
+		case r != nil:
+			if !slices.Contains(conditions, r.condition) {
+				conditions = append(conditions, r.condition)
 			}
-			files[before] = append(files[before], strings.Fields(names)...)
-		case x.Fix != "" && !slices.Contains(list, x.Fix):
-			list = append(list, x.Fix)
+			paths[r.condition] = append(paths[r.condition], r.paths...)
+		case x.Fix != "" && !slices.Contains(others, x.Fix):
+			others = append(others, x.Fix)
 		}
 	}
-	for _, before := range gone {
-		slices.Sort(files[before])
-		command := removal + strings.Join(slices.Compact(files[before]), " ")
-		removals = append(removals, faults.Here.Run(strings.TrimSuffix(before, ": "), command))
+	for _, condition := range conditions {
+		slices.Sort(paths[condition])
+		fixes = append(fixes, removal{condition, slices.Compact(paths[condition])}.action())
 	}
-	return removals.And(list...)
+	return fixes.And(others...)
 }
 
-// removal is how the command begins in a fix that removes files.
-const removal = "rm "
+// removal is a fix that removes files.
+type removal struct {
+	// condition says when that is right; "" means always.
+	condition string
+	paths     []string
+}
+
+func (r removal) action() faults.Action {
+	return faults.Here.Run(r.condition, "rm "+shell.Quote(r.paths...))
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/internal/certs/keypair"
+	"github.com/hactl/hactl/internal/shell"
 )
 
 // soon is how long before its expiry a certificate "ends soon".
@@ -60,7 +61,7 @@ func (j *Judge) Files(files Files) Findings {
 		from, moved := q.moved[name]
 		switch {
 		case moved && !j.Travel: // an import moves it
-			q.add(name, Misplaced, "it belongs at "+name, q.commandf("mkdir -p %s && mv %s %s", path.Dir(q.path(name)), q.path(from), q.path(name)))
+			q.add(name, Misplaced, "it belongs at "+name, q.commandf("mkdir -p %s && mv %s %s", q.word(path.Dir(name)), q.word(from), q.word(name)))
 		case !slices.ContainsFunc(q.findings, func(f Finding) bool { return f.File == cmp.Or(from, name) }):
 			q.add(name, Good, "", "")
 		}
@@ -76,7 +77,7 @@ func (q *review) shared() {
 	}
 	key, public := q.Layout.at("sa.key"), q.Layout.at("sa.pub")
 	_, problems := keypair.LoadAccount(q.read, key, public)
-	q.report(problems, q.copyAgain())
+	q.report(problems, nil)
 	q.missing(key, public)
 	// The certificate that kube-apiserver shows to an external etcd.
 	client := keypair.Files{Cert: q.Layout.at("external-etcd.crt"), Key: q.Layout.at("external-etcd.key")}
@@ -131,10 +132,34 @@ func (q *review) add(name string, s State, why, fix string) {
 	q.findings = append(q.findings, f)
 }
 
+// addRemoval adds a finding whose fix removes files. Those of an archive cannot be removed.
+func (q *review) addRemoval(name string, s State, why string, r *removal) {
+	if q.Dir == "" {
+		q.add(name, s, why, "")
+		return
+	}
+	q.add(name, s, why, r.action().String())
+	q.findings[len(q.findings)-1].removal = r
+}
+
+// remove returns the removal of those of the files that exist.
+func (q *review) remove(condition string, names ...string) *removal {
+	r := &removal{condition: condition}
+	for _, name := range names {
+		if q.files.has(name) {
+			r.paths = append(r.paths, q.path(name))
+		}
+	}
+	return r
+}
+
 // path returns the path of a file of the set.
 func (q *review) path(name string) string { return path.Join(q.Dir, name) }
 
-// commandf formats a command on such paths. It returns "" for an archive, whose
+// word returns that path as one word for a shell.
+func (q *review) word(name string) string { return shell.Quote(q.path(name)) }
+
+// commandf formats a command on such words. It returns "" for an archive, whose
 // files cannot be changed one by one.
 func (q *review) commandf(format string, a ...any) string {
 	if q.Dir == "" {
@@ -178,7 +203,7 @@ func (q *review) missing(names ...string) {
 // certificate, which is nil in the pair.
 func (q *review) load(f keypair.Files) certs.Pair {
 	pair, problems := keypair.Load(q.read, f)
-	q.report(problems, q.copyAgain())
+	q.report(problems, nil)
 	q.missing(f.Cert)
 	return pair
 }
@@ -198,7 +223,7 @@ func (q *review) authority(f keypair.Files) {
 	q.cas[f.Cert] = append([]*x509.Certificate{pair.Cert}, pair.Chain...)
 	leaves := q.issuedBy(f)
 	problems := keypair.Authority(pair, f, q.Layout.authorities(), q.Now, leaves...)
-	q.report(problems, q.copyAgain())
+	q.report(problems, nil)
 	q.pinned(f.Cert, pair.Cert)
 	if len(problems) > 0 {
 		return
@@ -235,25 +260,27 @@ func (q *review) pinned(name string, ca *x509.Certificate) {
 	}
 }
 
-// report adds a finding for each problem. Fix is for all problems but those of
-// validity.
-func (q *review) report(problems keypair.Problems, fix string) {
+// report adds a finding for each problem. Own removes the files if the node makes them again, and is
+// nil for those that are copied.
+func (q *review) report(problems keypair.Problems, own *removal) {
 	for _, p := range problems {
 		var expired *certs.ExpiredError
 		var early *certs.NotYetValidError
-		state, mend := Wrong, fix
+		state, mend := Wrong, p.Fix
 		switch {
 		case errors.As(p, &expired):
-			state = Expired
-			if fix == q.copyAgain() {
+			state, mend = Expired, ""
+			if own == nil {
 				mend = "renew it on a control-plane node of the cluster, then copy it from there"
 			}
 		case errors.As(p, &early):
 			state, mend = Expired, "set the clock of this machine: timedatectl"
-		case p.Fix != "":
-			mend = p.Fix
 		}
-		q.add(p.File, state, p.Err.Error(), mend)
+		if mend == "" && own != nil {
+			q.addRemoval(p.File, state, p.Err.Error(), own)
+		} else {
+			q.add(p.File, state, p.Err.Error(), cmp.Or(mend, q.copyAgain()))
+		}
 	}
 }
 
@@ -263,7 +290,7 @@ func (q *review) issued(f keypair.Files, ca string, usages []x509.ExtKeyUsage) {
 	q.missing(f.Key)
 	if pair.Cert != nil {
 		want := certs.Leaf{CommonName: pair.Cert.Subject.CommonName, Usages: usages}
-		q.report(keypair.Issued(pair, f, q.cas[ca], want, q.Now), q.copyAgain())
+		q.report(keypair.Issued(pair, f, q.cas[ca], want, q.Now), nil)
 		q.soon(f.Cert, pair.Cert)
 	}
 }
@@ -285,9 +312,9 @@ func (q *review) exposed() {
 		switch {
 		case q.Travel: // an import sets the modes
 		case strings.HasSuffix(name, ".key") && mode&^keypair.WidestMode(name)&0o077 != 0:
-			q.add(name, Exposed, fmt.Sprintf("its mode is %04o, so other users can read the private key", mode), q.commandf("chmod 600 %s", q.path(at)))
+			q.add(name, Exposed, fmt.Sprintf("its mode is %04o, so other users can read the private key", mode), q.commandf("chmod 600 %s", q.word(at)))
 		case strings.HasSuffix(name, ".crt") && mode&0o022 != 0:
-			q.add(name, Exposed, fmt.Sprintf("its mode is %04o, so other users can change it", mode), q.commandf("chmod 644 %s", q.path(at)))
+			q.add(name, Exposed, fmt.Sprintf("its mode is %04o, so other users can change it", mode), q.commandf("chmod 644 %s", q.word(at)))
 		}
 	}
 }

@@ -200,6 +200,23 @@ func TestJudge(t *testing.T) {
 	goldentest.Check(t, "judge.golden", hash.ReplaceAllString(all.String(), "sha256:(its hash)"))
 }
 
+// The name of a directory is no part of a command, even if it reads like one.
+func TestFixesNameExactlyTheirFiles(t *testing.T) {
+	n := controlPlane(t)
+	f := n.files()
+	shareable(n, f)
+	f["admin.conf"], f["my old.conf"] = Content{Mode: 0o600}, Content{Mode: 0o600}
+	f["ca.key"] = Content{Data: f["ca.key"].Data, Mode: 0o644}
+	j := &Judge{Layout: stacked(dir), Dir: "/root/terraform pki", Now: now}
+	want := []string{
+		"rm '/root/terraform pki/admin.conf' '/root/terraform pki/my old.conf'",
+		"chmod 600 '/root/terraform pki/ca.key'",
+	}
+	if got := j.Files(f).Problems().Fixes(); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // What is judged right must be what certs.Verify holds for right: a finding
 // more is an error, a finding less is worse.
 func TestGoodIsGood(t *testing.T) {

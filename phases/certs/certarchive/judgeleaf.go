@@ -14,6 +14,9 @@ import (
 // apiserver is a certificate that names its node. Every control-plane node has it.
 const apiserver = "apiserver"
 
+// withoutMember is the condition for removing files of an external etcd.
+const withoutMember = "if no member of etcd runs on this node"
+
 // ordered returns the certificates that name their node before the others, which
 // are taken for the same node's.
 func (q *review) ordered() []keypair.Leaf {
@@ -42,7 +45,7 @@ func (q *review) leaf(l keypair.Leaf) {
 		return
 	}
 	if q.Layout.External && strings.HasPrefix(l.Base, "etcd/") {
-		q.unwanted(p, "etcd is external: this belongs on an etcd host", "if no member of etcd runs on this node: ")
+		q.unwanted(p, "etcd is external: this belongs on an etcd host", withoutMember)
 		return
 	}
 	why, stranger := q.foreign(l, p)
@@ -52,7 +55,7 @@ func (q *review) leaf(l keypair.Leaf) {
 	case q.Travel:
 		q.unwanted(p, "each node makes its own", "")
 	case !q.files.has(p.Cert):
-		q.add(p.Key, Wrong, "its certificate "+p.Cert+" is missing", q.remove(p))
+		q.addRemoval(p.Key, Wrong, "its certificate "+p.Cert+" is missing", q.remove("", p.Key))
 	default:
 		q.own(l, p)
 	}
@@ -118,13 +121,13 @@ func (q *review) stateOf(name string) State {
 func (q *review) own(l keypair.Leaf, f keypair.Files) {
 	pair := q.load(f)
 	if !q.files.has(f.Key) {
-		q.add(f.Key, Missing, "its certificate exists", q.remove(f))
+		q.addRemoval(f.Key, Missing, "its certificate exists", q.remove("", f.Cert))
 	}
 	if pair.KeyInCert {
 		q.add(f.Cert, Doubtful, "it contains a private key, and other users can read it: the key belongs in "+f.Key, "")
 	}
 	if ca := q.cas[keypair.Pair(l.Authority).Cert]; pair.Cert != nil && ca != nil {
-		q.report(keypair.Issued(pair, f, ca, l.Want, q.Now), q.remove(f))
+		q.report(keypair.Issued(pair, f, ca, l.Want, q.Now), q.remove("", f.Cert, f.Key))
 		q.soon(f.Cert, pair.Cert)
 	}
 }
@@ -134,20 +137,9 @@ func (q *review) own(l keypair.Leaf, f keypair.Files) {
 func (q *review) unwanted(p keypair.Files, why, condition string) {
 	for _, name := range []string{p.Cert, p.Key} {
 		if q.files.has(name) {
-			q.add(name, Unwanted, why, q.commandf("%s%s", condition, q.remove(p)))
+			q.addRemoval(name, Unwanted, why, q.remove(condition, p.Cert, p.Key))
 		}
 	}
-}
-
-// remove returns the command that removes a pair, which the node makes again.
-func (q *review) remove(p keypair.Files) string {
-	var list []string
-	for _, name := range []string{p.Cert, p.Key} {
-		if q.files.has(name) {
-			list = append(list, q.path(name))
-		}
-	}
-	return q.commandf("rm %s", strings.Join(list, " "))
 }
 
 // others judges files that belong neither to the layout nor to the node.
@@ -161,12 +153,11 @@ func (q *review) others() {
 		case q.Layout.contains(name) || leaves[name] || q.Layout.isKeyring(name):
 		case strings.HasPrefix(name, outside+"/"):
 		case q.Layout.External && (name == "etcd/ca.key" || name == "etcd-ca.key"):
-			q.add(name, Unwanted, "etcd is external: only its own hosts may have the key of its CA",
-				q.commandf("if no member of etcd runs on this node: rm %s", q.path(name)))
+			q.addRemoval(name, Unwanted, "etcd is external: only its own hosts may have the key of its CA", q.remove(withoutMember, name))
 		case slices.ContainsFunc(q.Layout.files, func(f shared) bool { return f.key == name }):
-			q.add(name, Misplaced, "another file is already in its place", q.commandf("rm %s", q.path(name)))
+			q.addRemoval(name, Misplaced, "another file is already in its place", q.remove("", name))
 		case path.Ext(name) == ".conf":
-			q.add(name, Unwanted, "a kubeconfig file belongs to one node or one user", q.commandf("rm %s", q.path(name)))
+			q.addRemoval(name, Unwanted, "a kubeconfig file belongs to one node or one user", q.remove("", name))
 		default:
 			q.add(name, Unknown, "control-plane nodes do not share this file", q.unknownFix(name))
 		}
@@ -177,5 +168,5 @@ func (q *review) unknownFix(name string) string {
 	if !q.Travel {
 		return ""
 	}
-	return q.commandf("mv %s elsewhere", q.path(name))
+	return q.commandf("mv %s elsewhere", q.word(name))
 }
