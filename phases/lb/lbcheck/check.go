@@ -50,6 +50,8 @@ type Inspection struct {
 	// Report gets a line for each thing that takes long; only Failover needs it.
 	Report func(text string)
 
+	isAfterInit bool // see After
+
 	report *Report
 	seen   []seen
 	slow   bool // a connection came to no end in time
@@ -191,7 +193,7 @@ func (i *Inspection) failed(address string, err error) Finding {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return Refused.finding("nothing listens at "+address+" yet", err,
-			"before hactl init this is as it should be, where the address is that of the first control plane",
+			i.unlessAfterInit("before hactl init this is as it should be, where the address is that of the first control plane"),
 			"on a load balancer host: systemctl status haproxy nginx; or set one up: hactl lb install haproxy")
 	case at.Stage == apiprobe.Dialling && apiprobe.Late(err):
 		return Timeout.finding("no response at "+address, err,
@@ -203,7 +205,7 @@ func (i *Inspection) failed(address string, err error) Finding {
 			"a firewall before the control planes that drops packets looks like this")
 	case at.Stage == apiprobe.Handshaking && apiprobe.Closed(err):
 		return NothingBehind.finding("a balancer listens at "+address+", but has no API server to pass connections on to", err,
-			"before hactl init this is as it should be",
+			i.unlessAfterInit("before hactl init this is as it should be"),
 			"after it, on the balancer: see that its list of control planes is right, and that it reaches them: curl -k https://CONTROL-PLANE:6443/readyz")
 	case at.Stage != apiprobe.Dialling:
 		return noAPIServer(address, err)

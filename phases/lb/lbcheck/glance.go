@@ -111,6 +111,7 @@ func (i *Inspection) refuseInUse(ctx context.Context, c *apiprobe.Contact, resum
 // cluster whose certificate is valid for the address, or when ctx ended, and
 // else what is wrong. When over is closed, it returns what the first connections have shown.
 func After(ctx context.Context, i Inspection, over <-chan struct{}) *Finding {
+	i.isAfterInit = true
 	looking, enough := context.WithCancel(ctx)
 	defer enough()
 	var last *Finding
@@ -148,12 +149,16 @@ func After(ctx context.Context, i Inspection, over <-chan struct{}) *Finding {
 		return nil
 	}
 	last.What = i.Address.String() + " does not lead to the cluster: " + last.What
-	// Init is over, and no CA was given.
-	last.Fix = slices.DeleteFunc(last.Fix, func(fix faults.Action) bool {
-		return strings.HasPrefix(fix.Text, "before ") || strings.HasSuffix(fix.Text, "--ca-file")
-	})
 	last.Fix = last.Fix.And("then see it with: hactl lb check " + i.Address.String())
 	return last
+}
+
+// unlessAfterInit returns a fix that is of use only before init, or to someone who has named the CA; "" in After.
+func (i *Inspection) unlessAfterInit(fix string) string {
+	if i.isAfterInit {
+		return ""
+	}
+	return fix
 }
 
 // probe makes one connection to each host at the same time. Hosts that do

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -166,6 +167,9 @@ func TestAfter(t *testing.T) {
 					got = f.Answer
 					if strings.Contains(f.String(), "before") || !strings.Contains(f.String(), "hactl lb check") {
 						t.Errorf("%s: nobody can do anything about %s", c.reason, f)
+					}
+					if strings.Contains(f.String(), "--ca-file") || slices.Contains(f.Fix.Texts(), "") {
+						t.Errorf("%s: a fix is empty, or names a flag that init lacks: %s", c.reason, f)
 					}
 				}
 				if diff := cmp.Diff(c.want, got); diff != "" {

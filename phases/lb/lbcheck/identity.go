@@ -34,14 +34,15 @@ func (i *Inspection) identity(c *apiprobe.Contact) {
 	}
 	if err := c.Leaf.VerifyHostname(i.Address.Host); err != nil {
 		i.report.add(NameMissing.finding(fmt.Sprintf("the certificate of %s is not valid for %s", who, i.Address.Host), err,
-			missingName(i.Address.Host)...))
+			i.missingName()...))
 	}
 }
 
-// missingName says how a name gets into the API servers' certificates.
-func missingName(name string) []string {
+// missingName says how the address gets into the API servers' certificates.
+func (i *Inspection) missingName() []string {
 	return []string{
-		"before init: make it the control-plane endpoint, or add it: --apiserver-cert-extra-sans " + name + " (apiServer.certSANs in ClusterConfiguration)",
+		i.unlessAfterInit("before init: make it the control-plane endpoint, or add it: --apiserver-cert-extra-sans " + i.Address.Host +
+			" (apiServer.certSANs in ClusterConfiguration)"),
 		"in a cluster that runs: add it to apiServer.certSANs and, on each control-plane node, remove apiserver.crt and apiserver.key and run: hactl init phase certs apiserver --config FILE",
 	}
 }
@@ -63,7 +64,7 @@ func (i *Inspection) authority(c *apiprobe.Contact, who string) *Finding {
 		f = OtherCA.finding(fmt.Sprintf("%s is of another cluster: its certificate is not signed by this cluster's CA (%s)", who, certs.Pin(i.CAs[0])), problems,
 			"see that "+i.Address.String()+" is the intended address",
 			"on the balancer: take the servers of the other cluster out of its list",
-			"if the cluster was recreated, the CA file here is the old one: --ca-file")
+			i.unlessAfterInit("if the cluster was recreated, the CA file here is the old one: --ca-file"))
 	}
 	return &f
 }

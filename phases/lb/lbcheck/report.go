@@ -97,8 +97,9 @@ type findingFields struct {
 	faults.NoJSONMethods
 }
 
-// finding returns a finding with this answer; why may be nil.
+// finding returns a finding with this answer; why may be nil. Empty fixes are left out.
 func (a Answer) finding(what string, why error, fixes ...string) Finding {
+	fixes = slices.DeleteFunc(fixes, func(fix string) bool { return fix == "" })
 	f := Finding{a, faults.Finding{What: what, Fix: faults.Words(fixes...)}}
 	if why != nil {
 		f.Why = why.Error()
