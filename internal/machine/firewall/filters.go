@@ -7,28 +7,19 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config/textfile"
-	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/port/host"
 )
 
-// Filter is a firewall, or one of its rules, that may drop a cluster's traffic.
+// Filter is a firewall, or one of its rules, that may drop a cluster's traffic. Healthy machines have them too,
+// so it has no fix.
 type Filter struct {
 	What string
-	Fix  faults.Action
 	// OnlyForwarded says that it does not see the machine's own traffic.
 	OnlyForwarded bool
 }
 
-func newFilter(what string, fix faults.Action) Filter {
-	return Filter{What: what, Fix: fix}
-}
-
-const (
-	// mostFilters is how many rules Filters returns.
-	mostFilters = 4
-	// kubeletPort is open on each node whose firewall has the ports of Kubernetes.
-	kubeletPort = 10250
-)
+// mostFilters is how many rules Filters returns.
+const mostFilters = 4
 
 var (
 	dropRule = regexp.MustCompile(`^(:(INPUT|FORWARD|OUTPUT) DROP|-A .* -j (DROP|REJECT))`)
@@ -45,13 +36,7 @@ var (
 // Filters returns the firewall that is on or, without one, the first rules that drop packets.
 func Filters(ctx context.Context, h host.Host) (list []Filter) {
 	if kind := Active(ctx, h); kind != None {
-		fix := faults.Here.Run("open the cluster's ports: openFirewall: true in the cluster's file, or",
-			"hactl node prepare phase firewall --open-firewall --role ROLE --config FILE")
-		if missing, err := kind.Missing(ctx, h, "", TCP(kubeletPort)); err == nil && len(missing) == 0 {
-			fix = faults.Say("open the ports of the pod network too: list them in ports in the cluster's file, " +
-				"or add --open-port to hactl node prepare phase firewall")
-		}
-		return []Filter{newFilter(string(kind)+" is active", fix)}
+		return []Filter{{What: string(kind) + " is active"}}
 	}
 	accepted := false
 	for _, tool := range []string{"iptables", "ip6tables"} {
@@ -67,9 +52,8 @@ func Filters(ctx context.Context, h host.Host) (list []Filter) {
 				if chain, isPolicy := strings.CutPrefix(strings.Fields(line)[0], ":"); isPolicy {
 					what = fmt.Sprintf("the firewall drops what %s does not allow in %s", tool, chain)
 				}
-				f := newFilter(what, faults.Here.Run("see the rules", tool+" -t "+table+" -S"))
-				f.OnlyForwarded = strings.HasPrefix(line, ":FORWARD ") || strings.HasPrefix(line, "-A FORWARD ")
-				list = append(list, f)
+				forwards := strings.HasPrefix(line, ":FORWARD ") || strings.HasPrefix(line, "-A FORWARD ")
+				list = append(list, Filter{What: what, OnlyForwarded: forwards})
 			}
 		}
 	}
@@ -82,7 +66,7 @@ func Filters(ctx context.Context, h host.Host) (list []Filter) {
 		rules, _ := h.Probe(ctx, "nft", "--terse", "list", "table", t[1], t[2])
 		if rule := nftDrop.FindSubmatch(rules); rule != nil {
 			what := textfile.Foreign("the nftables table " + name + " has: " + string(rule[1]))
-			list = append(list, newFilter(what, faults.Here.Run("see the rules", "nft list ruleset")))
+			list = append(list, Filter{What: what})
 		}
 	}
 	return list[:min(len(list), mostFilters)]

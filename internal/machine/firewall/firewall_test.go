@@ -3,7 +3,6 @@ package firewall
 import (
 	"net/netip"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/hactl/hactl/internal/port/host/hosttest"
@@ -20,16 +19,14 @@ func TestParsePort(t *testing.T) {
 	}
 }
 
-func TestAdviceNamesWhatIsStillClosed(t *testing.T) {
-	for rules, want := range map[string]string{"": "openFirewall: true", "ufw allow 10250/tcp comment 'hactl'\n": "list them in ports"} {
-		h := hosttest.NewMemory()
-		if err := h.WriteFile(t.Context(), "/etc/ufw/ufw.conf", []byte("ENABLED=yes\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		h.Handle(ufwProgram, func([]string) ([]byte, error) { return []byte(rules), nil })
-		if list := Filters(t.Context(), h); len(list) != 1 || !strings.Contains(list[0].Fix.String(), want) {
-			t.Errorf("with %q: %+v", rules, list)
-		}
+func TestActiveFirewallIsTheOnlyFilter(t *testing.T) {
+	h := hosttest.NewMemory()
+	if err := h.WriteFile(t.Context(), "/etc/ufw/ufw.conf", []byte("ENABLED=yes\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	h.Handle("iptables-save", func([]string) ([]byte, error) { return []byte(":INPUT DROP [0:0]\n"), nil })
+	if list := Filters(t.Context(), h); !slices.Equal(list, []Filter{{What: "ufw is active"}}) {
+		t.Errorf("got %+v", list)
 	}
 }
 
