@@ -39,9 +39,9 @@ func TestManualPages(t *testing.T) {
 
 func TestMetricsAreDocumented(t *testing.T) {
 	metric := regexp.MustCompile(`\bhactl_[a-z]+_[a-z_]+`)
-	metrics := func(pattern string) map[string]bool {
+	metrics := func(files []string) map[string]bool {
 		found := map[string]bool{}
-		for _, file := range sources(t, pattern) {
+		for _, file := range files {
 			data, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -52,10 +52,11 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 		return found
 	}
-	if diff := cmp.Diff(metrics("../phases/*/*/*.go"), metrics("../docs/services.md")); diff != "" {
+	inCode := metrics(append(sources(t, "../phases/*/*.go"), sources(t, "../phases/*/*/*.go")...))
+	if diff := cmp.Diff(inCode, metrics(sources(t, "../docs/services.md"))); diff != "" {
 		t.Errorf("-code +docs/services.md\n%s", diff)
 	}
-	if diff := cmp.Diff(metrics("../phases/*/*/*.go"), metrics("../docs/prometheus-rules.yaml")); diff != "" {
+	if diff := cmp.Diff(inCode, metrics(sources(t, "../docs/prometheus-rules.yaml"))); diff != "" {
 		t.Errorf("-code +docs/prometheus-rules.yaml\n%s", diff)
 	}
 }
