@@ -1,7 +1,5 @@
 package faults
 
-import ()
-
 // Finding is one thing that needs attention, as reports list it.
 type Finding struct {
 	What string `json:"what"` // one line, without full stop

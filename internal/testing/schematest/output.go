@@ -113,7 +113,7 @@ func withActions(t reflect.Type) *Schema {
 		_ = json.Unmarshal(data, &written)
 	}
 	if !slices.Equal(slices.Sorted(maps.Keys(written)), s.Required) {
-		panic(t.String() + " has fixes: encode it with nodeinfo.EncodeFixes")
+		panic(t.String() + " has fixes: encode it with faults.EncodeFixes")
 	}
 	return s
 }
