@@ -34,6 +34,9 @@ func TestWrap(t *testing.T) {
 		if got := render.Wrap(line, 0); got != line {
 			t.Errorf("%s: a pipe gets %q", name, got)
 		}
+		if got := render.Wrap(line, 39); got != line {
+			t.Errorf("%s: a very narrow terminal gets %q", name, got)
+		}
 	}
 }
 

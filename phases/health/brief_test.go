@@ -33,6 +33,7 @@ func TestBriefTextHidesNothingThatIsWrong(t *testing.T) {
 		"advice: slow disk": func(s *Status) { s.Advice = faults.Words("slow disk") },
 		"ok, cordoned":      func(s *Status) { s.Nodes.Items[0].Cordoned = true },
 		"(no expiry)":       func(s *Status) { s.Tokens.Items = []Token{{ID: "abcdef"}} },
+		"uploaded":          func(s *Status) { s.Uploaded.There = true },
 		"snapshot        none": func(s *Status) {
 			s.Snapshots = &Snapshots{AwaitsFirst: true}
 		},
