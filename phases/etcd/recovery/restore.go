@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"sigs.k8s.io/yaml"
@@ -99,7 +100,11 @@ func start(ctx context.Context, t *Task) error {
 		crashed = crashlog.NewWatch(t.Runtime, etcdmember.PodName).Crashed
 	}
 	var now memberStates
-	var since time.Time // when this node's member began to run
+	var since time.Time // from when this node's member is known to run
+	if t.answered {
+		since = time.Now()
+	}
+	noneStarts := false
 	err := wait.For(ctx, t.loadLimit(ctx), wait.Condition{
 		What: "etcd has a quorum", Progress: crashlog.NewLoading(t.Host, t.old.DataDir()).Progress,
 		Check: func(ctx context.Context) (_ bool, _ string, err error) {
@@ -116,6 +121,7 @@ func start(ctx context.Context, t *Task) error {
 				if err := t.checkNoneStarts(ctx, now); err != nil {
 					return false, err.Error(), nil
 				}
+				noneStarts = ctx.Err() == nil // at the limit, every port seems to be closed
 			}
 			return t.Quorum || alone || crashed(ctx) != nil, "too few members run", nil
 		},
@@ -132,8 +138,10 @@ func start(ctx context.Context, t *Task) error {
 			faults.Here.Run("see what etcd says", "crictl logs $(crictl ps -a --name etcd -q | head -1)"))
 	}
 	t.surveyed = now.voters != nil
-	if err := t.checkNoneStarts(ctx, now); err != nil {
-		return err
+	if !noneStarts {
+		if err := t.checkNoneStarts(ctx, now); err != nil {
+			return err
+		}
 	}
 	if err := t.compare(ctx, now); err != nil {
 		return err
@@ -149,17 +157,24 @@ type memberStates struct {
 	enough  bool          // for a quorum
 }
 
-// state asks the members, and sets Quorum.
-func (t *Task) state(ctx context.Context) (s memberStates, err error) {
-	if s.report, err = t.health(ctx); err != nil && !errors.Is(err, etcd.ErrUnreachable) {
+// state asks the members, and sets Quorum. It asks at both of their ports at once, because each question waits for
+// the silent ones.
+func (t *Task) state(ctx context.Context) (memberStates, error) {
+	var s memberStates
+	var peers sync.WaitGroup
+	peers.Go(func() {
+		if voters, running, err := t.Presence(ctx, t.old.PeerURL()); err == nil {
+			s = memberStates{voters: voters, running: running, enough: len(running) >= etcd.Quorum(len(voters))}
+		}
+	})
+	report, err := t.health(ctx)
+	peers.Wait()
+	if err != nil && !errors.Is(err, etcd.ErrUnreachable) {
 		return s, refused(err)
 	}
-	own := t.own(s.report)
-	t.Quorum = s.report.HasQuorum() && own != nil && own.Err == nil
-	voters, running, err := t.Presence(ctx, t.old.PeerURL())
-	if err == nil {
-		s.voters, s.running, s.enough = voters, running, len(running) >= etcd.Quorum(len(voters))
-	}
+	s.report = report
+	own := t.own(report)
+	t.Quorum = report.HasQuorum() && own != nil && own.Err == nil
 	return s, nil
 }
 
