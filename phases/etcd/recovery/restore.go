@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/etcd"
@@ -178,25 +179,28 @@ func (t *Task) state(ctx context.Context) (memberStates, error) {
 	return s, nil
 }
 
-// stop ends the API server before etcd, without which it would not end.
+// stop ends the other components together, and then etcd, without which the API server would not end.
 func stop(ctx context.Context, t *Task) error {
 	if err := t.Host.Services().Stop(ctx, t.service()); err != nil || t.Unit != "" {
 		return err
 	}
-	for _, component := range slices.Backward(staticpods.Components()) {
+	end := func(component string, limit time.Duration) error {
 		pods, err := t.Pods(ctx, component)
 		if err != nil {
 			return err
 		}
-		limit := grace
-		if component == etcdmember.PodName {
-			limit = etcdGrace
-		}
-		if err := t.End(ctx, limit, pods...); err != nil {
-			return err
+		return t.End(ctx, limit, pods...)
+	}
+	var others errgroup.Group
+	for _, component := range staticpods.Components() {
+		if component != etcdmember.PodName {
+			others.Go(func() error { return end(component, grace) })
 		}
 	}
-	return nil
+	if err := others.Wait(); err != nil {
+		return err
+	}
+	return end(etcdmember.PodName, etcdGrace)
 }
 
 // making returns the directories in which new data is made, which are on the disks where it will
