@@ -2,6 +2,7 @@ package renewal
 
 import (
 	"context"
+	"crypto"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -37,6 +38,9 @@ type plan struct {
 	external bool
 	// ownCA says that ca was made for this item alone.
 	ownCA bool
+	// key is the item's new private key, nil until makeKeys has made it. encodedKey is the same in PEM.
+	key        crypto.Signer
+	encodedKey []byte
 }
 
 // find returns the plan of an item, which is not selected if there is none.

@@ -51,17 +51,46 @@ func (t *Task) renew(ctx context.Context, p *plan) error {
 	return nil
 }
 
-func (t *Task) issue(ctx context.Context, p *plan) (pair certs.Pair, key []byte, err error) {
-	algorithm := t.Algorithm
-	if old := p.old.pair.Cert; old != nil && (algorithm == "" || p.Itself) {
-		algorithm = certs.AlgorithmOf(old.PublicKey)
+// algorithm returns that of an item's new key.
+func (t *Task) algorithm(p *plan) certs.Algorithm {
+	if old := p.old.pair.Cert; old != nil && (t.Algorithm == "" || p.Itself) {
+		return certs.AlgorithmOf(old.PublicKey)
 	}
-	private, key, err := keypair.NewKey(ctx, nil, algorithm)
-	if err != nil {
-		return pair, nil, err
+	return t.Algorithm
+}
+
+// makeKeys gives a new key to an item, and to all others that still need one of the same algorithm. It makes them
+// together, because RSA keys take long.
+func (t *Task) makeKeys(ctx context.Context, first *plan) error {
+	algorithm := t.algorithm(first)
+	due := []*plan{first}
+	for _, p := range t.plans {
+		if p == first || p.skip != "" || t.algorithm(p) != algorithm {
+			continue
+		}
+		if done, _ := t.renewed(ctx, p); !done { // its own phase reports an error
+			due = append(due, p)
+		}
+	}
+	pool := certs.NewPool(algorithm, len(due))
+	defer pool.Close()
+	for _, p := range due {
+		var err error
+		if p.key, p.encodedKey, err = keypair.NewKey(ctx, pool, algorithm); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Task) issue(ctx context.Context, p *plan) (pair certs.Pair, key []byte, err error) {
+	if p.key == nil {
+		if err := t.makeKeys(ctx, p); err != nil {
+			return pair, nil, err
+		}
 	}
 	authority := certs.Authority{Cert: p.ca.Cert, Key: p.ca.Key}
-	made, err := authority.Issue(t.leaf(p), private, t.now())
+	made, err := authority.Issue(t.leaf(p), p.key, t.now())
 	if err != nil {
 		return pair, nil, fmt.Errorf("%s: %w", p.Name, err)
 	}
@@ -73,7 +102,7 @@ func (t *Task) issue(ctx context.Context, p *plan) (pair certs.Pair, key []byte,
 	if p.ownCA {
 		made.Chain = p.cas()
 	}
-	return *made, key, nil
+	return *made, p.encodedKey, nil
 }
 
 // brought reports whether the certificates exist already: from an external CA, or in
