@@ -97,6 +97,7 @@ func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
 		return nil, err
 	}
 	in.Access.Listed = in.Spec.Lists
+	in.Access.Lost = in.Lost
 	// Its address may be another machine's by now, or the machine may be in other hands.
 	givenUp := func(h spec.Host) bool { return h.Absent && slices.Contains(in.Lost, h.Name) }
 	f, err := fleet.Connect(ctx, slices.DeleteFunc(slices.Clone(hosts), givenUp), in.Access)

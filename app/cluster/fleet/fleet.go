@@ -57,6 +57,8 @@ type Options struct {
 	Recovers bool
 	// Listed reports whether the cluster's file has a host, which need not be in the fleet. It may be nil.
 	Listed func(host string) bool
+	// Lost names the hosts that the operator has given up. They are contacted too, but nothing waits for them first.
+	Lost []string
 }
 
 // Fleet is a set of sessions.
@@ -98,7 +100,7 @@ func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) 
 	var mu sync.Mutex
 	var problems failure.List
 	f.BeginStage("connect", len(hosts))
-	tryCredentials(ctx, f.Hosts)
+	tryCredentials(ctx, f.Hosts, o.Lost)
 	setAside := func(h *Host, err error) {
 		if err == nil {
 			return

@@ -23,11 +23,11 @@ const (
 
 // tryCredentials logs in to one host after the other until one accepts, so that a wrong key or
 // password does not lock the user out of a jump host or an account. If the first hosts refuse,
-// the others are not tried.
-func tryCredentials(ctx context.Context, hosts []*Host) {
+// the others are not tried. It begins with the control planes that should answer, which the lost ones do not.
+func tryCredentials(ctx context.Context, hosts []*Host, lost []string) {
 	hosts = slices.Clone(hosts)
 	rank := func(h *Host) int {
-		if h.Role == spec.ControlPlane && !h.Absent {
+		if h.Role == spec.ControlPlane && !h.Absent && !slices.Contains(lost, h.Name) {
 			return 0
 		}
 		return 1
