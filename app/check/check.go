@@ -37,6 +37,7 @@ type Input struct {
 	Namespace, Image string
 	Limit            time.Duration
 	SkipKubelets     bool
+	RestartProxy     bool
 	// OwnNode checks only this node.
 	OwnNode bool
 }
@@ -92,7 +93,7 @@ func (in Input) task(ctx context.Context, m *app.Machine) (*check.Task, error) {
 	t := &check.Task{
 		Host: m.Host, Network: network.Namespace{}, Enter: func(pid int) check.Network { return network.OfProcess(pid) },
 		Only: in.Only, Probed: in.Probed, OwnNode: in.OwnNode, Namespace: in.Namespace, Image: in.Image, Limit: in.Limit,
-		SkipKubelets: in.SkipKubelets,
+		SkipKubelets: in.SkipKubelets, RestartProxy: in.RestartProxy,
 	}
 	if os.Geteuid() == 0 {
 		t.Node = kubeletconf.NodeName(ctx, m.Host)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
@@ -31,6 +32,27 @@ func TestFailingTimerKeepsNoRecoveryOpen(t *testing.T) {
 			equal(s, "it has its timer", true, s.Machines[prefix+"2"].Snapshots != nil)
 		})
 	}
+}
+
+func TestOnlyARecoveryLetsItsCheckRestartProxies(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		var mu sync.Mutex
+		allows := map[string]bool{}
+		s.Before = func(m *clustertest.Machine, line string) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if strings.HasPrefix(line, "hactl check probe") {
+				allows[m.Hostname] = strings.Contains(line, "--restart-proxy")
+			}
+			return nil
+		}
+		s.apply().exits(0)
+		equal(s, "after apply", map[string]bool{"cp-1": false, "cp-2": false, "cp-3": false, "worker-1": false}, allows)
+		clear(allows)
+		s.powerOff("cp-1", "cp-2")
+		s.recoverWithout("cp-1", "cp-2").exits(0)
+		equal(s, "after recover", map[string]bool{"cp-3": true}, allows)
+	})
 }
 
 func TestExpiredCertificatesAreRefusedBeforeAnythingStops(t *testing.T) {

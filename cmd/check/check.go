@@ -92,7 +92,7 @@ func newCheckProbe(h *cli.Program) *cobra.Command {
 			return check.Probe(c.Context(), h.App, in, started, r.Event)
 		}),
 	}
-	cli.Describe(c.Flags(), cli.Vars{"timeout of check": &in.Limit})
+	cli.Describe(c.Flags(), cli.Vars{"timeout of check": &in.Limit, "restart-proxy": &in.RestartProxy})
 	return c
 }
 

@@ -45,6 +45,7 @@ var nodeFlags = map[string]flag{
 	"open-firewall":                        {usage: "open the ports of this machine's role in firewalld or ufw, if one of them is on"},
 	"pod-network of node prepare":          {usage: "flannel, if that is the cluster's pod network; hactl then checks its kernel module, and opens its port too"},
 	"probed":                               {usage: "names of the nodes that will run hactl check probe; on the others, the kubelet tries what it can", typed: true},
+	"restart-proxy":                        {usage: "restart kube-proxy if it has not seen the new Service after 5 s", typed: true},
 	"skip-check":                           {usage: "do not prove at the end that pods work on this node"},
 	"skip-kubelets":                        {usage: "do not try whether the API servers reach the kubelets", typed: true},
 	"timeout of check":                     {usage: "how long a pod may take to start, and then a path to work; a path gets at most 1m", value: 30 * time.Second, typed: true},

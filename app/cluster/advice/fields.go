@@ -59,8 +59,8 @@ var nodeOnly = strings.Fields(`
 	discovery-token-unsafe-skip-ca-verification drain endpoint etcd-arg etcd-endpoints etcd-upgrade exact external-ca fallback file
 	for-member force-new-cluster forget-identity if-unavailable include-extra-files key-file kubeconfig kubelet load-only
 	max-unavailable move-etcd moves origin own-member own-server peer postpone-network-policies prepare priority replace-kubelet role
-	rollback-to runtime scope server shared-secret-file shared-secret-ttl skip-kubelets skip-phases software state suspect sync
-	tls-bootstrap-token token token-file upload-certs usages values with-node-id without`)
+	restart-proxy rollback-to runtime scope server shared-secret-file shared-secret-ttl skip-kubelets skip-phases software state
+	suspect sync tls-bootstrap-token token token-file upload-certs usages values with-node-id without`)
 
 // seldomShared are flags of node commands that only one cluster command has, too.
 var seldomShared = strings.Fields("force from timeout")

@@ -53,7 +53,8 @@ type Options struct {
 	Reread bool
 	// Hurries sets aside the workers that cannot get hactl within seconds; see Fleet.Plain.
 	Hurries bool
-	// Recovers keeps commands out of the hosts' advice that refuse while a recovery is unfinished.
+	// Recovers keeps commands out of the hosts' advice that refuse while a recovery is unfinished. It also lets the
+	// check restart a kube-proxy that is late.
 	Recovers bool
 	// Listed reports whether the cluster's file has a host, which need not be in the fleet. It may be nil.
 	Listed func(host string) bool

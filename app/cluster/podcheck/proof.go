@@ -143,10 +143,14 @@ func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup
 	// A host that hangs must not hold up the result of the others.
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
+	args := []string{"probe", "--timeout", limit.String()}
+	if h.Origin().Recovers { // after an outage of the API, kube-proxy pauses for up to a minute
+		args = append(args, "--restart-proxy")
+	}
 	input, err := json.Marshal(setup)
 	if err == nil {
 		var seen *check.Observation
-		if seen, err = run[check.Observation](ctx, f, h, input, "probe", "--timeout", limit.String()); err == nil {
+		if seen, err = run[check.Observation](ctx, f, h, input, args...); err == nil {
 			return confined(reworded(*seen), h.Origin()), nil
 		}
 	}

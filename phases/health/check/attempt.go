@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -89,17 +90,19 @@ func (a attempt) once(ctx context.Context, limit time.Duration) Path {
 	return a.with(Works, "")
 }
 
-// awaitServiceRules gives the proxy of a new node a moment to write its rules. A connection from before
-// them never succeeds, and would hold up a whole round of tries, so these connections overlap.
-func awaitServiceRules(ctx context.Context, dial apiprobe.Dial, service netip.AddrPort) {
+// awaitServiceRules gives this node's proxy a moment to write the rules of a Service, and reports whether they work. A
+// connection from before them never succeeds, and would hold up a whole round of tries, so these connections overlap.
+func awaitServiceRules(ctx context.Context, dial apiprobe.Dial, service netip.AddrPort) bool {
 	const limit, pause = 5 * time.Second, 100 * time.Millisecond
 	ctx, end := context.WithTimeout(ctx, limit)
 	defer end()
 	var dialing sync.WaitGroup
+	var connected atomic.Bool
 	for ctx.Err() == nil {
 		dialing.Go(func() {
 			conn, err := dial(ctx, "tcp", service.String())
 			if err == nil {
+				connected.Store(true)
 				end()
 				_ = conn.Close()
 			}
@@ -110,4 +113,5 @@ func awaitServiceRules(ctx context.Context, dial apiprobe.Dial, service netip.Ad
 		}
 	}
 	dialing.Wait()
+	return connected.Load()
 }

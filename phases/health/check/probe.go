@@ -50,11 +50,12 @@ func probe(ctx context.Context, t *Task) error {
 	if t.OwnNode && p.pod != nil && t.Setup.APIService.IsValid() {
 		awaitServiceRules(ctx, p.pod.Dial, t.Setup.APIService)
 	}
+	lostProxy := p.restartLateProxy(ctx, attempts)
 	senders := p.watchTunnel(ctx)
 	paths := t.tryAllAndCatchUp(ctx, attempts)
 	refusals := p.guardCauses(ctx, senders())
 	causes.Wait()
-	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, forwarding.Paths, exec, p.rejectedFromHost(ctx))
+	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, lostProxy, forwarding.Paths, exec, p.rejectedFromHost(ctx))
 	t.Seen.Causes = slices.Concat(t.Seen.Causes, refusals, forwarding.Causes)
 	return context.Cause(ctx)
 }

@@ -58,6 +58,8 @@ type Task struct {
 	Probed []string
 	// SkipKubelets leaves out the paths from the API servers to the kubelets.
 	SkipKubelets bool
+	// RestartProxy lets ProbePhase restart this node's kube-proxy if that is late, as it is after an outage of the API.
+	RestartProxy bool
 	// OwnNode says that the check is about this node alone, so it leaves out what only the rest of
 	// the cluster can provide.
 	OwnNode bool
