@@ -64,13 +64,26 @@ func Runs(ctx context.Context, h host.Host, unit string, files ...host.Content) 
 // restarts it. It returns when the service manager reports that the unit is
 // started.
 func Restart(ctx context.Context, s host.Services, unit string) error {
-	if err := s.Reload(ctx); err != nil {
-		return err
-	}
-	if err := s.Enable(ctx, unit); err != nil {
+	if err := Enable(ctx, s, unit); err != nil {
 		return err
 	}
 	return s.Restart(ctx, unit)
+}
+
+// Enable enables a unit whose files may have changed, and makes the service manager reread all unit files.
+// That is slow, so it leaves it to the enabling where it can.
+func Enable(ctx context.Context, s host.Services, unit string) error {
+	status, err := s.Status(ctx, unit)
+	if err != nil {
+		return err
+	}
+	// systemd finds a new unit by itself, unless another unit has named it while it was missing.
+	if !status.Exists || status.Enabled {
+		if err := s.Reload(ctx); err != nil {
+			return err
+		}
+	}
+	return s.Enable(ctx, unit)
 }
 
 // Remove stops the unit, if it exists, and removes its file and the link that

@@ -65,9 +65,17 @@ func Missing(ctx context.Context, h host.Host) ([]host.Content, error) {
 	return missing, nil
 }
 
-// Install writes what Missing returns, and has systemd reread its units. It stops a kubelet that
-// runs without arguments, as that of the package alone does: it belongs to no cluster.
+// Install is Write, after which systemd rereads its units.
 func Install(ctx context.Context, h host.Host) error {
+	if err := Write(ctx, h); err != nil {
+		return err
+	}
+	return h.Services().Reload(ctx)
+}
+
+// Write writes what Missing returns. It stops a kubelet that runs without arguments, as that of
+// the package alone does: it belongs to no cluster.
+func Write(ctx context.Context, h host.Host) error {
 	missing, err := Missing(ctx, h)
 	if err != nil {
 		return err
@@ -83,7 +91,7 @@ func Install(ctx context.Context, h host.Host) error {
 			return fmt.Errorf("write the kubelet's unit: %w", err)
 		}
 	}
-	return h.Services().Reload(ctx)
+	return nil
 }
 
 func stopUnconfigured(ctx context.Context, h host.Host) error {

@@ -170,7 +170,7 @@ type Services interface {
 	Stop(ctx context.Context, unit string) error
 	// Restart also starts a unit that is not running.
 	Restart(ctx context.Context, unit string) error
-	Enable(ctx context.Context, unit string) error
+	Enable(ctx context.Context, unit string) error // includes a Reload, unless the unit is enabled already
 	// ReloadUnit makes the running unit reread its configuration without
 	// interrupting its work. A unit that is not running gives a *JobError.
 	ReloadUnit(ctx context.Context, unit string) error

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/addons/vxlanguard"
 	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/node/kubeletunit"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -192,10 +193,10 @@ func kubeletUnitPhase() workflow.Phase[Task] {
 			return workflow.DoneIf(len(missing) == 0 && status.Enabled, err)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
-			if err := kubeletunit.Install(ctx, t.Host); err != nil {
+			if err := kubeletunit.Write(ctx, t.Host); err != nil {
 				return err
 			}
-			return t.Host.Services().Enable(ctx, config.KubeletUnit)
+			return units.Enable(ctx, t.Host.Services(), config.KubeletUnit)
 		},
 	}
 }
