@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/internal/certs/usercopy"
 	"github.com/hactl/hactl/internal/controlplane/failover"
+	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/workflow"
@@ -104,6 +105,7 @@ type Initial struct {
 	Addons  addons.Task
 	join    joincommand.Task
 	rollout rollout.Task
+	program units.Machine
 }
 
 // InitPhases is init, from top to bottom.
@@ -120,6 +122,7 @@ func InitPhases() []workflow.Phase[Initial] {
 		workflow.Lift(hardening.FilesPhase(), (*Initial).HardeningTask),
 		workflow.Lift(controlPlanePhase(encryption.CreatePhase()), func(s *Initial) *app.NodeTasks { return &s.NodeTasks }),
 		workflow.Lift(kubelet.StartPhase(), func(s *Initial) *kubelet.Task { return &s.Kubelet }),
+		workflow.Lift(units.ProgramPhase(), func(s *Initial) *units.Machine { return &s.program }),
 		andThen(workflow.Lift(ready.Phase(), func(s *Initial) *ready.Task { return &s.Ready }), func(s *Initial) { s.Endpoint.Start() }),
 		unchangedPhase(),
 		uploadConfigPhase(),
@@ -214,6 +217,7 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 		preparing.task.Flannel = s.PodNetwork.Wanted
 		preparing.task.Policies = s.PodNetwork.ExpectsController(ctx)
 	}
+	s.program = servicesAhead(m, &s.NodeTasks, o)
 	if err := runPrepared(ctx, preparing, Configured(list, &s.NodeTasks, in.Only), s, &s.NodeTasks, o); err != nil {
 		return nil, warned.explain(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/port/wait"
 	"github.com/hactl/hactl/internal/workflow"
@@ -69,6 +70,7 @@ type Joining struct {
 	member   member.JoinTask
 	spread   addons.Spread
 	local    localbalancer.Task
+	program  units.Machine
 
 	found *discovery.Found
 	// noToken is why the kubelet cannot bootstrap with what is found.
@@ -98,6 +100,7 @@ func JoinPhases() []workflow.Phase[Joining] {
 		choosingBootstrap(workflow.Lift(identity.CertificatePhase(), (*Joining).request)),
 		choosingBootstrap(workflow.Lift(kubelet.JoinStartPhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet })),
 		withRunningEtcd(workflow.Lift(member.JoinPhase(), func(s *Joining) *member.JoinTask { return &s.member })),
+		workflow.Lift(units.ProgramPhase(), func(s *Joining) *units.Machine { return &s.program }),
 		workflow.Lift(kubelet.BootstrapPhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet }),
 		{
 			Name:  "control-plane-join",
@@ -226,6 +229,7 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	}
 	preparing.configure(j.config, role)
 	preparing.precede(o)
+	s.program = servicesAhead(m, &s.NodeTasks, o)
 	if err := runPrepared(ctx, preparing, Configured(j.list(list), &s.NodeTasks, in.Only), s, &s.NodeTasks, o); err != nil {
 		return nil, warned.explain(err)
 	}

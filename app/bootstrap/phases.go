@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons/podnetwork"
 	"github.com/hactl/hactl/phases/certs/autorenew"
@@ -33,6 +34,16 @@ func Configured[S any](list []workflow.Phase[S], t *app.NodeTasks, only []string
 			t.Datastore.Datastore == nil && p.Name == datastore.Phase().Name ||
 			t.Datastore.Datastore != nil && (p.Name == member.Phase().Name || p.Name == member.JoinPhase().Name))
 	})
+}
+
+// servicesAhead returns the input of units.ProgramPhase. It has a host only in a whole and real run that installs
+// the renewal timer, so that no copy of hactl is left without a service.
+func servicesAhead(m *app.Machine, t *app.NodeTasks, o workflow.Options) units.Machine {
+	installsTimer := len(o.Only) == 0 && t.Renewal.Wanted && !slices.Contains(o.Skip, autorenew.EnablePhase().Name)
+	if program, _ := m.Executable(); program != units.Program || m.Files != nil || !installsTimer {
+		return units.Machine{}
+	}
+	return units.Machine{Host: m.Host}
 }
 
 // andThen calls next when the phase, or the last one of a group, has done its

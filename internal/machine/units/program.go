@@ -21,7 +21,7 @@ const (
 	// forbid programs by a mount option or by SELinux.
 	programDir = "/opt/hactl-services"
 	// Program is the copy of hactl that services run. Start installs it with the first unit
-	// that names it, and Remove removes it with the last.
+	// that names it at the latest, and Remove removes it with the last.
 	Program = programDir + "/hactl"
 	// running has the content of this process's binary, even if its file was replaced.
 	running = "/proc/self/exe"
@@ -112,6 +112,27 @@ func writeProgram(ctx context.Context, h host.Host) error {
 		return errors.Join(err, h.Remove(ctx, Program))
 	}
 	return nil
+}
+
+// ProgramPhase installs Program ahead of the first unit that runs it, while a run waits for something
+// else. It leaves a failure to the installation of that unit, which tries again and decides what it means.
+func ProgramPhase() workflow.Phase[Machine] {
+	return workflow.Phase[Machine]{
+		Name: "services", Title: "copy hactl for its services", Hidden: true, Worker: true,
+		Writes: []string{Program, Dir + updatePath},
+		Skip: func(m *Machine) string {
+			if m.Host == nil {
+				return "no service is certain to follow"
+			}
+			return ""
+		},
+		Apply: func(ctx context.Context, m *Machine) error {
+			if !nodefiles.Any(ctx, m.Host, Program) {
+				_ = update(ctx, m.Host)
+			}
+			return context.Cause(ctx)
+		},
+	}
 }
 
 // programUnused reports whether Program is installed although no service needs it.
