@@ -35,6 +35,30 @@ func (n Newcomer) Check(ctx context.Context) *Conflict {
 	return n.judge(next)
 }
 
+// IsOutranked reports whether a host of the group advertises a higher priority than this one, so that a
+// Keepalived here stays a backup. It listens like Check, but only until the group's first advertisement.
+func (n Newcomer) IsOutranked(ctx context.Context, priority int) bool {
+	next, hangUp := n.overhear(ctx, n.Device, n.Own)
+	defer hangUp()
+	return n.holdersPriority(next) > priority
+}
+
+// holdersPriority returns the priority in the first advertisement that hactl's Keepalived accepts for the group,
+// zero if none comes.
+func (g Group) holdersPriority(next receiver) int {
+	const version = 3
+	for {
+		packet, _, err := next()
+		if err != nil {
+			return 0
+		}
+		addresses, isAdvert := advertised(packet, g)
+		if isAdvert && packet[0]>>4 == version && slices.Equal(addresses, []netip.Addr{g.Address}) {
+			return int(packet[2])
+		}
+	}
+}
+
 // overhear listens on the group's interface, if this machine has the address own. If it cannot listen,
 // the receiver ends at once. The caller hangs up.
 func (g Group) overhear(ctx context.Context, device string, own netip.Addr) (_ receiver, hangUp func()) {
@@ -138,13 +162,13 @@ const largestPacket = 8 + 255*net.IPv6len
 
 func join4(conn net.PacketConn, link *net.Interface) (receiver, error) {
 	c := ipv4.NewPacketConn(conn)
-	if err := c.SetControlMessage(ipv4.FlagInterface, true); err != nil {
+	if err := c.SetControlMessage(ipv4.FlagInterface|ipv4.FlagDst, true); err != nil {
 		return nil, err
 	}
 	next := func() ([]byte, net.Addr, error) {
 		packet := make([]byte, largestPacket)
 		n, control, from, err := c.ReadFrom(packet)
-		if control == nil || control.IfIndex != link.Index {
+		if control == nil || control.IfIndex != link.Index || !control.Dst.IsMulticast() {
 			return nil, from, err
 		}
 		return packet[:n], from, err
@@ -154,13 +178,13 @@ func join4(conn net.PacketConn, link *net.Interface) (receiver, error) {
 
 func join6(conn net.PacketConn, link *net.Interface) (receiver, error) {
 	c := ipv6.NewPacketConn(conn)
-	if err := c.SetControlMessage(ipv6.FlagInterface, true); err != nil {
+	if err := c.SetControlMessage(ipv6.FlagInterface|ipv6.FlagDst, true); err != nil {
 		return nil, err
 	}
 	next := func() ([]byte, net.Addr, error) {
 		packet := make([]byte, largestPacket)
 		n, control, from, err := c.ReadFrom(packet)
-		if control == nil || control.IfIndex != link.Index {
+		if control == nil || control.IfIndex != link.Index || !control.Dst.IsMulticast() {
 			return nil, from, err
 		}
 		return packet[:n], from, err

@@ -4,6 +4,7 @@ package vrrp
 
 import (
 	"hash/fnv"
+	"math"
 	"net/netip"
 	"regexp"
 	"strconv"
@@ -57,6 +58,7 @@ func Complete(given, present *config.LoadBalancer) *config.LoadBalancer {
 
 var (
 	configuredID      = regexp.MustCompile(`(?m)^\s*virtual_router_id\s+(\d{1,3})\s`)
+	configuredRank    = regexp.MustCompile(`(?m)^\s*priority\s+(\d{1,3})\s`)
 	configuredAddress = regexp.MustCompile(`virtual_ipaddress \{\s*([0-9a-fA-F.:]+)`)
 )
 
@@ -69,4 +71,14 @@ func Configured(file []byte) (g Group) {
 		g.Address, _ = netip.ParseAddr(string(address[1]))
 	}
 	return g
+}
+
+// ConfiguredPriority returns the first priority in a keepalived.conf, or else the highest that exists.
+func ConfiguredPriority(file []byte) int {
+	found := configuredRank.FindSubmatch(file)
+	if found == nil {
+		return math.MaxUint8
+	}
+	priority, _ := strconv.Atoi(string(found[1]))
+	return priority
 }

@@ -111,8 +111,10 @@ func (t *Task) soleHolder(ctx context.Context) error {
 		list, err := t.Interfaces()
 		return isHere(list, t.Address), "", err
 	}
-	// A host with a lower priority never does.
-	_ = wait.For(ctx, takeover, wait.Condition{What: "the hosts agree on who holds the address", Check: isHolder})
+	if holds, _, _ := isHolder(ctx); !holds && !t.isOutranked(ctx) {
+		// It never does if its Keepalived hears a higher priority.
+		_ = wait.For(ctx, takeover, wait.Condition{What: "the hosts agree on who holds the address", Check: isHolder})
+	}
 	return wait.For(ctx, t.Limit, wait.Condition{
 		What: fmt.Sprintf("only one host holds the address %s", t.Address),
 		Check: func(ctx context.Context) (bool, string, error) {
