@@ -49,6 +49,16 @@ func (h joinHost) WriteFile(ctx context.Context, name string, data []byte, perm 
 	return h.Memory.WriteFile(ctx, name, data, perm)
 }
 
+func (h joinHost) Rename(ctx context.Context, from, to string) error {
+	if err := h.w.changed("write " + to); err != nil {
+		return err
+	}
+	if strings.HasPrefix(to, config.ManifestsDir) {
+		h.w.later()
+	}
+	return h.Memory.Rename(ctx, from, to)
+}
+
 func (h joinHost) Mkdir(ctx context.Context, name string, perm fs.FileMode) error {
 	if info, err := h.Stat(ctx, name); err != nil || info.Mode.Perm() != perm {
 		if err := h.w.changed("mkdir " + name); err != nil {

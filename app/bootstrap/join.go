@@ -229,6 +229,7 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	}
 	preparing.configure(j.config, role)
 	preparing.precede(o)
+	j.holdComponents(ctx, s, o)
 	s.program = servicesAhead(m, &s.NodeTasks, o)
 	if err := runPrepared(ctx, preparing, Configured(j.list(list), &s.NodeTasks, in.Only), s, &s.NodeTasks, o); err != nil {
 		return nil, warned.explain(err)

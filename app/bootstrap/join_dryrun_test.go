@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/internal/testing/goldentest"
 	"github.com/hactl/hactl/internal/workflow"
 )
@@ -66,6 +67,8 @@ func TestJoinDryRun(t *testing.T) {
 				// A dry run leaves out the mark that exists only during the run.
 				delete(w.Done, "write /var/lib/kubelet/hactl-unfinished")
 				delete(w.Done, "remove /var/lib/kubelet/hactl-unfinished")
+				// Likewise the place where the manifests wait.
+				maps.DeleteFunc(w.Done, func(change string, _ bool) bool { return strings.Contains(change, state.WaitingDir) })
 				w.Done["reload "] = true // of systemd, which the world does not record
 				want := slices.Sorted(maps.Keys(w.Done))
 				if diff := cmp.Diff(want, got); diff != "" {

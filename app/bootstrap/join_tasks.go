@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +14,7 @@ import (
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/port/kube"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/bootstrap/claim"
@@ -137,6 +139,17 @@ func (j *joiner) controlPlane(ctx context.Context, s *Joining, set *patch.Set) {
 	s.spread = addons.Spread{API: others, NodeName: c.Node.Name, Limit: spreadLimit}
 	s.Balancing = j.Balancing(c, func() kube.API { return others })
 	s.PKI, s.Kubeconfig = j.CertificateTasks(ctx, c, pki.OwnKeyFiles, kubeconfig.JoinFiles)
+}
+
+// holdComponents makes a whole join write the manifests where they wait for phase etcd-join, because the components
+// cannot work without the member. Manifests that the kubelet has already stay with it.
+func (j *joiner) holdComponents(ctx context.Context, s *Joining, o workflow.Options) {
+	hasMember := !j.worker() && j.config.Cluster.Etcd.External == nil && s.Datastore.Datastore == nil
+	addsMember := hasMember && len(o.Only) == 0 && !slices.Contains(o.Skip, member.JoinPhase().Name)
+	if addsMember && j.Files == nil && !nodefiles.Any(ctx, j.Host, nodefiles.Manifests()[1:]...) {
+		s.ControlPlane.Dir = state.WaitingDir
+		s.ControlPlane.Replace = nil // no pod has to end
+	}
 }
 
 // spreadLimit is how long a node with a pod network takes to become Ready,

@@ -185,10 +185,11 @@ func (s *survey) readLogEnd() {
 
 // readServer returns the file of the CA that the API server trusts for etcd, "" without a server.
 func (s *survey) readServer(ctx context.Context) (etcdCA string) {
-	if nodefiles.Any(ctx, s.m.Host, nodefiles.Manifests()[1:]...) {
+	dir := nodefiles.ComponentsDir(ctx, s.m.Host)
+	if dir != config.ManifestsDir || nodefiles.Any(ctx, s.m.Host, nodefiles.Manifests()[1:]...) {
 		s.Role, s.unit = nodeinfo.ControlPlane, config.KubeletUnit
 	}
-	pod, err := staticpod.Read(ctx, s.m.Host, config.ManifestsDir, roster.APIServer)
+	pod, err := staticpod.Read(ctx, s.m.Host, dir, roster.APIServer)
 	if !s.ok(err) {
 		return ""
 	}

@@ -26,6 +26,8 @@ const (
 	MaintenanceFile = own + "/maintenance.json"
 	CreationFile    = kubelet + "/hactl-unfinished"
 	AddressFile     = kubelet + "/hactl-address.yaml"
+	// WaitingDir has the manifests of a joining control plane until its etcd member votes. The kubelet ignores it.
+	WaitingDir = manifests + "/.waiting"
 	// ReplacingDir has the record of each Copy, and the copies that are not beside their files.
 	ReplacingDir = own + "/replacing"
 	// ReplacedDir has the copies that could not be put back, in a directory for each file.
@@ -178,6 +180,7 @@ func records() []Item {
 	return []Item{
 		file(TakeDown, "the journal: how this node was made, its patches and adopted changes", journal),
 		file(TakeDown, "the configuration that this node has last received", kubelet+"/hactl-applied.yaml"),
+		file(Remove, "the manifests of a joining control plane, until its etcd member votes", WaitingDir),
 		file(Remove, "the configurations that interrupted runs began to apply", own+"/begun.yaml"),
 		file(TakeDown, "the addons that were down before a change", kubelet+"/.hactl-addons.before"),
 		file(TakeDown, "the versions of the last upgrade", kubelet+"/hactl-upgrade.yaml"),

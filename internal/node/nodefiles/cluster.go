@@ -12,15 +12,27 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/port/host"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/templates/staticpod"
 )
+
+// ComponentsDir returns the directory with the manifest of this node's API server. That is not the kubelet's
+// while a join waits for the vote of its etcd member.
+func ComponentsDir(ctx context.Context, files host.Files) string {
+	has := func(dir string) bool { return Any(ctx, files, staticpod.Path(dir, "kube-apiserver")) }
+	if !has(config.ManifestsDir) && has(state.WaitingDir) {
+		return state.WaitingDir
+	}
+	return config.ManifestsDir
+}
 
 // Cluster is what the static pods of this node say about its cluster; nil if it
 // runs no API server. CertDir, if it is not empty, takes the place of
 // the directory that the API server uses. It needs no API server that
 // answers.
 func Cluster(ctx context.Context, files host.Files, certDir string) (*config.Cluster, error) {
-	api, err := staticpod.Read(ctx, files, config.ManifestsDir, "kube-apiserver")
+	dir := ComponentsDir(ctx, files)
+	api, err := staticpod.Read(ctx, files, dir, "kube-apiserver")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -51,7 +63,7 @@ func Cluster(ctx context.Context, files host.Files, certDir string) (*config.Clu
 		}
 	}
 	for name, to := range map[string]*config.Component{"kube-controller-manager": &c.ControllerManager, "kube-scheduler": &c.Scheduler} {
-		pod, err := staticpod.Read(ctx, files, config.ManifestsDir, name)
+		pod, err := staticpod.Read(ctx, files, dir, name)
 		if err == nil {
 			*to = componentOf(pod)
 		} else if !errors.Is(err, fs.ErrNotExist) {

@@ -10,14 +10,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // ServerURL returns the URL of this node's API server, "" if it has none.
 func ServerURL(ctx context.Context, files host.Files) string {
-	pod, err := staticpod.Read(ctx, files, config.ManifestsDir, "kube-apiserver")
+	pod, err := staticpod.Read(ctx, files, nodefiles.ComponentsDir(ctx, files), "kube-apiserver")
 	if err != nil {
 		return ""
 	}

@@ -2,7 +2,10 @@ package member
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"path"
 	"time"
 
 	"github.com/hactl/hactl/config"
@@ -14,6 +17,7 @@ import (
 	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/internal/port/wait"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -48,7 +52,8 @@ type JoinTask struct {
 }
 
 // JoinPhase is phase etcd-join of join: it adds this node's member to etcd
-// as a learner, starts it, and gives it its vote when it is in sync.
+// as a learner, starts it, and gives it its vote when it is in sync. Then it
+// starts the components whose manifests are in state.WaitingDir.
 //
 // A run that ended at any moment is continued by the next one. Undo takes
 // the member back as long as it has no vote.
@@ -63,19 +68,46 @@ func JoinPhase() workflow.Phase[JoinTask] {
 			staticpod.Path(config.ManifestsDir, Name), config.DefaultEtcdDir,
 		},
 		Skip:    (*JoinTask).external,
-		Observe: func(ctx context.Context, t *JoinTask) (workflow.State, error) { return t.own().Observe(ctx) },
-		Apply: func(ctx context.Context, t *JoinTask) error {
-			if err := t.own().Apply(ctx); err != nil || t.Serves == nil {
-				return err
-			}
-			restarted, err := t.Serves(ctx)
-			if restarted {
-				workflow.Report(ctx, "etcd is up: restarting the API server of this node, which has waited for it")
-			}
-			return err
-		},
-		Undo: func(ctx context.Context, t *JoinTask) error { return t.own().Undo(ctx) },
+		Observe: observeJoin,
+		Apply:   applyJoin,
+		Undo:    func(ctx context.Context, t *JoinTask) error { return t.own().Undo(ctx) },
 	}
+}
+
+func observeJoin(ctx context.Context, t *JoinTask) (workflow.State, error) {
+	own, err := t.own().Observe(ctx)
+	return workflow.DoneIf(own == workflow.Done && !nodefiles.Any(ctx, t.Files, state.WaitingDir), err)
+}
+
+func applyJoin(ctx context.Context, t *JoinTask) error {
+	if err := t.own().Apply(ctx); err != nil {
+		return err
+	}
+	if t.Serves != nil {
+		restarted, err := t.Serves(ctx)
+		if restarted {
+			workflow.Report(ctx, "etcd is up: restarting the API server of this node, which has waited for it")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return t.releaseWaiting(ctx)
+}
+
+// releaseWaiting gives the kubelet the manifests that have waited for the member's vote, the API server's
+// first. A manifest that the kubelet has by now is a newer one.
+func (t *JoinTask) releaseWaiting(ctx context.Context) error {
+	if !nodefiles.Any(ctx, t.Files, state.WaitingDir) {
+		return nil
+	}
+	for _, name := range nodefiles.ManifestNames()[1:] {
+		err := t.Files.Rename(ctx, path.Join(state.WaitingDir, name), path.Join(t.Dir, name))
+		if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("give the kubelet %s: %w", name, err)
+		}
+	}
+	return t.Files.RemoveAll(ctx, state.WaitingDir)
 }
 
 // CheckPhase is phase check-etcd of join: it ends the join before anything
