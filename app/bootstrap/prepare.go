@@ -151,6 +151,7 @@ func runPrepared[S any](ctx context.Context, p *preparation, list []workflow.Pha
 			return err
 		}
 	}
+	p.task.DownloadsEarly = true
 	own := []workflow.Phase[prepare.Task]{prepare.Phase()}
 	if err := workflow.Run(ctx, own, &p.task, workflow.Options{Notify: app.Visible(own, o.Notify), Now: o.Now}); err != nil {
 		return err

@@ -79,6 +79,7 @@ func PrepareNode(ctx context.Context, a *app.App, in PrepareInput, title func(st
 	if len(o.Only) == 0 {
 		title("preparation of " + facts.Hostname + " (" + in.Role + "), Kubernetes " + c.Cluster.Version)
 	}
+	task.DownloadsEarly = prepare.RunsBinaries(o)
 	if err := workflow.Run(ctx, list, task, o); err != nil {
 		return nil, err
 	}

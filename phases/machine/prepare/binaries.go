@@ -43,31 +43,24 @@ func binariesPhase() workflow.Phase[Task] {
 	}
 }
 
-func installBinaries(ctx context.Context, t *Task) (err error) {
+// staging is the outcome of stageMissing.
+type staging struct {
+	releases []release
+	err      error
+}
+
+// stageMissing downloads and stages all missing releases together. After a failure, it leaves none.
+func (t *Task) stageMissing(ctx context.Context) *staging {
 	missing, err := t.missingReleases(ctx)
 	if err != nil {
-		return err
+		return &staging{err: err}
 	}
-	defer func() { // after the downloads, which may fall back
-		for _, r := range missing {
-			t.Installed = append(t.Installed, Software{Name: r.name, Version: r.version, From: t.Source.Address(r.file)})
-		}
-	}()
-	if t.DryRun {
-		return t.previewBinaries(ctx, missing)
-	}
-	if t.Source.Unencrypted() && t.Checksums == "" {
+	if len(missing) > 0 && t.Source.Unencrypted() && t.Checksums == "" {
 		workflow.Warn(ctx, "the mirror does not use TLS, so its checksums only detect damage; use HTTPS or --checksum-file")
 	}
-	if err := t.Host.RemoveAll(ctx, t.stagingDirs(ctx)...); err != nil {
-		return fmt.Errorf("remove the files of an interrupted run: %w", err)
+	if err := t.clearStaging(ctx); err != nil {
+		return &staging{err: fmt.Errorf("remove the files of an interrupted run: %w", err)}
 	}
-	defer func() {
-		ctx := context.WithoutCancel(ctx)
-		if left := t.Host.RemoveAll(ctx, t.stagingDirs(ctx)...); left != nil {
-			err = errors.Join(err, left)
-		}
-	}()
 	downloads, downloading := errgroup.WithContext(ctx)
 	for i, r := range missing {
 		downloads.Go(func() (err error) {
@@ -76,9 +69,51 @@ func installBinaries(ctx context.Context, t *Task) (err error) {
 		})
 	}
 	if err := downloads.Wait(); err != nil {
-		return err
+		return &staging{err: errors.Join(err, t.clearStaging(ctx))}
 	}
-	for _, r := range missing {
+	return &staging{releases: missing}
+}
+
+func (t *Task) clearStaging(ctx context.Context) error {
+	ctx = context.WithoutCancel(ctx)
+	return t.Host.RemoveAll(ctx, t.stagingDirs(ctx)...)
+}
+
+// whileStaging runs other work during the downloads of phase binaries, which gets their outcome.
+// If the work fails, the downloads are given up.
+func (t *Task) whileStaging(ctx context.Context, work func() error) error {
+	downloading, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	outcome := make(chan *staging)
+	go func() { outcome <- t.stageMissing(downloading) }()
+	if err := work(); err != nil {
+		giveUp()
+		<-outcome
+		return errors.Join(err, t.clearStaging(ctx))
+	}
+	t.staged = <-outcome
+	return nil
+}
+
+func installBinaries(ctx context.Context, t *Task) (err error) {
+	if t.DryRun {
+		return t.previewBinaries(ctx)
+	}
+	staged := t.staged
+	t.staged = nil
+	if staged == nil {
+		staged = t.stageMissing(ctx)
+	}
+	if staged.err != nil {
+		return staged.err
+	}
+	defer func() {
+		if left := t.clearStaging(ctx); left != nil {
+			err = errors.Join(err, left)
+		}
+	}()
+	t.noteInstalled(staged.releases)
+	for _, r := range staged.releases {
 		if err := t.commit(context.WithoutCancel(ctx), r); err != nil {
 			return fmt.Errorf("install %s: %w", r.name, err)
 		}
@@ -89,9 +124,20 @@ func installBinaries(ctx context.Context, t *Task) (err error) {
 	return nil
 }
 
+func (t *Task) noteInstalled(releases []release) {
+	for _, r := range releases {
+		t.Installed = append(t.Installed, Software{Name: r.name, Version: r.version, From: t.Source.Address(r.file)})
+	}
+}
+
 // previewBinaries shows in a dry run where each binary would come from, and lets later phases
 // find it.
-func (t *Task) previewBinaries(ctx context.Context, missing []release) error {
+func (t *Task) previewBinaries(ctx context.Context) error {
+	missing, err := t.missingReleases(ctx)
+	if err != nil {
+		return err
+	}
+	t.noteInstalled(missing)
 	for _, r := range missing {
 		for _, name := range r.binaries {
 			target := path.Join(r.dir, name)

@@ -86,10 +86,17 @@ func packagesPhase() workflow.Phase[Task] {
 		},
 		Apply: func(ctx context.Context, t *Task) error {
 			missing := t.missingPackages(ctx)
-			if !t.packageManager(ctx).Known() {
+			manager := t.packageManager(ctx)
+			if !manager.Known() {
 				return cannotInstall("programs are missing: "+strings.Join(missing, " "), "install the packages that have them")
 			}
-			return t.installPackages(ctx, missing...)
+			install := func() error { return t.installPackages(ctx, missing...) }
+			// Downloads need the CA certificates, and SELinux must know the labels of the binaries before they run.
+			needsPackages := slices.Contains(missing, manager.CAPackage) || slices.Contains(missing, manager.SELinuxPackage)
+			if !t.DownloadsEarly || t.DryRun || needsPackages {
+				return install()
+			}
+			return t.whileStaging(ctx, install)
 		},
 	}
 }

@@ -64,6 +64,8 @@ type Task struct {
 	// ReplaceKubelet allows replacing a kubelet and kubectl of another version.
 	ReplaceKubelet bool
 	DryRun         bool
+	// DownloadsEarly says that phase binaries follows phase packages, which may then begin its downloads.
+	DownloadsEarly bool
 	// Ignore names the checks that refuse nothing, or is "all".
 	Ignore []string
 	// BeforePreflight says that init or join follows, so that a machine which they would refuse gets no software.
@@ -87,6 +89,7 @@ type Task struct {
 	Installed []Software
 
 	previewed []string // the phases that a dry run has applied
+	staged    *staging // what phase packages has downloaded, if it has
 }
 
 // Software is one release or package.
@@ -116,6 +119,11 @@ func Phases() []workflow.Phase[Task] {
 // Phase is phase prepare of init and join.
 func Phase() workflow.Phase[Task] {
 	return workflow.Phase[Task]{Name: "prepare", Title: "prepare this machine", Worker: true, Phases: Phases()}
+}
+
+// RunsBinaries reports whether a run of Phases with these options is one for Task.DownloadsEarly.
+func RunsBinaries(o workflow.Options) bool {
+	return len(o.Only) == 0 && !slices.Contains(o.Skip, binariesPhase().Name)
 }
 
 // previewable lets a dry run pass a phase whose commands and downloads it leaves out.
