@@ -28,8 +28,8 @@ type Init struct {
 	Timeouts       Timeouts
 }
 
-// NewInit returns an Init as an empty file gives it: images are pulled one by
-// one.
+// NewInit returns an Init as an empty file gives it, with kubeadm's default of serial pulls.
+// hactl init and join follow that only if the file says so itself.
 func NewInit() *Init { return &Init{Node: Node{PullSerial: true}} }
 
 // Cluster is the configuration that all nodes share. It is stored in the cluster

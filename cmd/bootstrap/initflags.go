@@ -111,6 +111,7 @@ func (f *initFlags) fromFile(flags *pflag.FlagSet, h *cli.Program) (*config.Init
 	}
 	c := docs.Init
 	f.docs = docs
+	c.Node.PullSerial = docs.AsksForSerialPulls(kubeadm.KindInit)
 	if err := f.etcd.AddTo(&c.Cluster); err != nil {
 		return nil, nil, err
 	}

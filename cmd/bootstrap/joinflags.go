@@ -110,6 +110,7 @@ func (f *joinFlags) fromFile(in *bootstrap.JoinInput, flags *pflag.FlagSet, endp
 		in.Given = &docs.Init.Cluster
 	}
 	j := in.Config
+	j.Node.PullSerial = docs.AsksForSerialPulls(kubeadm.KindJoin)
 	j.Node.Name = cli.WithFile(flags, "node-name", f.flags.Node.Name, j.Node.Name, &unused)
 	in.Warnings = slices.Concat(unused, docs.Warnings, docs.Unused(kubeadm.KindJoin))
 	j.Node.IgnorePreflight = cli.IgnoredChecks(j.Node.IgnorePreflight, f.flags.Node.IgnorePreflight)

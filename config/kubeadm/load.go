@@ -186,6 +186,18 @@ func (d *Documents) Locate(problems []config.Problem) {
 	}
 }
 
+// AsksForSerialPulls reports whether the document of a kind, KindInit or KindJoin, itself sets imagePullSerial to
+// true. The models cannot tell, because they have kubeadm's default.
+func (d *Documents) AsksForSerialPulls(kind string) bool {
+	if d.places[kind]["nodeRegistration.imagePullSerial"] == nil {
+		return false
+	}
+	if kind == KindJoin {
+		return d.Join.Node.PullSerial
+	}
+	return d.Init.Node.PullSerial
+}
+
 // find returns the node at a path in the documents of the file, or nil.
 func (d *Documents) find(path string) *yaml.Node {
 	for _, kind := range []string{KindKubelet, KindKubeProxy} {

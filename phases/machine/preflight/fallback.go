@@ -36,8 +36,8 @@ func (t *Task) takePresentFallback(ctx context.Context, image, why string) bool 
 }
 
 // pullOrFallBack returns the error about the preferred image if neither can be had.
-func (t *Task) pullOrFallBack(ctx context.Context, image string) error {
-	err := t.pull(ctx, image)
+func (t *Task) pullOrFallBack(ctx context.Context, image string, turn chan struct{}) error {
+	err := t.pull(ctx, image, turn)
 	f, allowed := t.fallbacks[image]
 	if err == nil || !allowed || ctx.Err() != nil {
 		return err
@@ -46,7 +46,7 @@ func (t *Task) pullOrFallBack(ctx context.Context, image string) error {
 	if t.takePresentFallback(ctx, image, why) {
 		return nil
 	}
-	if causeOf(err) == unreachable || t.pull(ctx, f.Image) != nil {
+	if causeOf(err) == unreachable || t.pull(ctx, f.Image, turn) != nil {
 		return err
 	}
 	f.take(ctx, why)

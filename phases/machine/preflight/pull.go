@@ -74,7 +74,15 @@ func (c pullCause) attempts() int {
 	return 1
 }
 
-func (t *Task) pull(ctx context.Context, image string) error {
+// pull retries as the cause of a failure deserves. Once a registry has throttled it, it goes on only while it has
+// the turn, a channel with room for one that all pulls of a run share.
+func (t *Task) pull(ctx context.Context, image string, turn chan struct{}) error {
+	hasTurn := false
+	defer func() {
+		if hasTurn {
+			<-turn
+		}
+	}()
 	for attempt, pause := 1, firstPause; ; attempt, pause = attempt+1, min(2*pause, longestPause) {
 		err := t.Runtime.PullImage(ctx, image)
 		if err == nil || ctx.Err() != nil {
@@ -84,6 +92,10 @@ func (t *Task) pull(ctx context.Context, image string) error {
 			return offerToGoWithout(image, pullFault(image, err))
 		}
 		workflow.Report(ctx, "retrying "+image+": "+textfile.Foreign(err.Error()))
+		if causeOf(err) == throttled && !hasTurn {
+			turn <- struct{}{} // its holder ends with ctx
+			hasTurn = true
+		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

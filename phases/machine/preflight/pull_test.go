@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/port/cri"
@@ -31,7 +33,7 @@ func TestPullFailures(t *testing.T) {
 			n, attempts, cause := healthy(t), 0, errors.New(answer)
 			n.runtime.OnPull(func(context.Context, string) error { attempts++; return cause })
 			var f *faults.Fault
-			if err := n.pull(t.Context(), "mirror:5000/pause:3"); !errors.As(err, &f) || !errors.Is(err, cause) {
+			if err := n.pull(t.Context(), "mirror:5000/pause:3", make(chan struct{}, 1)); !errors.As(err, &f) || !errors.Is(err, cause) {
 				t.Fatalf("%s: got %v", answer, err)
 			}
 			if attempts != c.attempts || !strings.Contains(strings.Join(f.Fixes.Texts(), "\n"), c.fix) {
@@ -39,6 +41,28 @@ func TestPullFailures(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestThrottledPullsGoOnOneAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := healthy(t)
+		var running, attempts atomic.Int32
+		n.runtime.OnPull(func(context.Context, string) error {
+			attempts.Add(1)
+			running.Add(1)
+			time.Sleep(time.Second)
+			isAlone := running.Load() == 1
+			time.Sleep(time.Second)
+			running.Add(-1)
+			if !isAlone {
+				return errors.New("429 Too Many Requests")
+			}
+			return nil
+		})
+		if err := n.pullAll(t.Context(), []string{"r.example/a", "r.example/b", "r.example/c"}); err != nil || attempts.Load() != 6 {
+			t.Errorf("got %v after %d attempts, want two for each image", err, attempts.Load())
+		}
+	})
 }
 
 func TestOtherSandboxImage(t *testing.T) {

@@ -93,10 +93,11 @@ func (t *Task) pullAll(ctx context.Context, images []string) error {
 	var progress sync.Mutex // keeps the lines in the order of their numbers
 	done := 0
 	errs := make([]error, len(images))
+	turn := make(chan struct{}, 1)
 	var pulling sync.WaitGroup
 	for i, image := range images {
 		pull := func() {
-			if errs[i] = t.pullOrFallBack(ctx, image); errs[i] == nil {
+			if errs[i] = t.pullOrFallBack(ctx, image, turn); errs[i] == nil {
 				progress.Lock()
 				defer progress.Unlock()
 				done++
