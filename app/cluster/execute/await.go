@@ -26,18 +26,41 @@ const (
 // verdict also covers matters such as a certificate that expires next month.
 type condition func(*health.Status) error
 
-// await returns the first status that meets all conditions. Progress is reported for the host.
+// lacking returns the error of the first condition that a status does not meet.
+func lacking(s *health.Status, conditions []condition) error {
+	for _, c := range conditions {
+		if err := c(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sighting is a status, and when it was asked for.
+type sighting struct {
+	status *health.Status
+	asked  fleet.Moment
+}
+
+// await returns the first status that meets all conditions, which is that of the previous wait while it is current.
+// Progress is reported for the host.
 func (x *executor) await(ctx context.Context, host string, conditions ...condition) (status *health.Status, err error) {
+	if last := x.latest.Load(); last != nil && x.fleet.IsCurrent(last.asked) && lacking(last.status, conditions) == nil {
+		return last.status, context.Cause(ctx)
+	}
+	x.latest.Store(nil)
 	observers := x.fleet.Select(x.plan.Observers)
 	began, progressed, seen := time.Now(), time.Now(), map[string]bool{}
 	err = fleet.Retry(ctx, settleMost, func() (bool, error) {
+		asked := x.fleet.Now()
 		status, _, err = observe.Status(ctx, observers)
-		for i := 0; err == nil && i < len(conditions); i++ {
-			if err = conditions[i](status); err != nil && !seen[err.Error()] {
+		if err == nil {
+			if err = lacking(status, conditions); err != nil && !seen[err.Error()] {
 				seen[err.Error()], progressed = true, time.Now()
 			}
 		}
 		if err == nil {
+			x.latest.Store(&sighting{status: status, asked: asked})
 			return false, nil
 		}
 		x.progress(host, "waiting: "+err.Error())

@@ -74,6 +74,7 @@ func (r checkRun) summary() string {
 }
 
 func (x *executor) runDrainCheck(ctx context.Context, on string, c spec.DrainCheck, node string) checkRun {
+	x.latest.Store(nil) // the script is the user's, and may do more than ask
 	answer, err := x.fleet.Host(on).Query(ctx, fleet.Call{Argv: checkCommand(node, attemptLimit), Stdin: strings.NewReader(c.Script)})
 	if err != nil {
 		return checkRun{failed: "no result: " + textfile.Foreign(failure.AsFault(err).Error())}

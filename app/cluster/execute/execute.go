@@ -59,7 +59,9 @@ type executor struct {
 	cleared bool
 	// baseline is the check before the changes, nil if there was none.
 	baseline *check.Result
-	drains   drains
+	// latest is the status with which the last wait has ended, or nil.
+	latest atomic.Pointer[sighting]
+	drains drains
 	// lending keeps parallel tasks within the ten sessions that sshd allows a connection.
 	lending  sync.Mutex
 	ahead    ahead

@@ -65,6 +65,8 @@ func (h *Host) Run(ctx context.Context, call Call) (out []byte, err error) {
 
 // change is the way of each change to a host. A fleet without the lock has no fence.
 func (h *Host) change(ctx context.Context, send func(*remote.Fence) error) error {
+	h.fleet.changesBegun.Add(1)
+	defer h.fleet.changesEnded.Add(1)
 	if f := h.fleet.fence.Load(); f != nil {
 		return f.pass(ctx, h, send)
 	}

@@ -81,6 +81,8 @@ type Fleet struct {
 	connected bool
 	// fence is set once the fleet has the lock.
 	fence atomic.Pointer[fence]
+	// changesBegun and changesEnded count the exchanges that may change something; see IsCurrent.
+	changesBegun, changesEnded atomic.Int64
 }
 
 // Connect opens a session with each host. A host that fails does not keep it from the others: the

@@ -77,9 +77,7 @@ func (h *hold) beat() {
 // hasLapsed reports whether the host may have let go. It ends a hold whose heartbeats have paused: a process that
 // wakes up would learn that from the host only after its next change.
 func (h *hold) hasLapsed() bool {
-	last := *h.lastBeat.Load()
-	// The monotonic clock stands still while a machine sleeps, and the other one can be set back.
-	if max(time.Since(last), time.Since(last.Round(0))) > maxPause {
+	if since(*h.lastBeat.Load()) > maxPause {
 		_ = h.input.Close()
 		h.end(remote.ErrDisconnected)
 	}
