@@ -108,7 +108,8 @@ func (x *executor) noteSuspects(ctx context.Context, before *health.Status, wave
 // clearPassedSuspects takes the annotation of noteSuspects from nodes that have passed a check. Otherwise a later run would be
 // blamed for their next failure.
 func (x *executor) clearPassedSuspects(ctx context.Context, checked []string) {
-	if x.plan.Target == nil && !x.stoppedAtWorker { // a new cluster has no marks
+	beganUnmarked := x.plan.Target == nil || x.plan.HasNoSuspectNode
+	if beganUnmarked && !x.stoppedAtWorker {
 		return
 	}
 	s, _, err := observe.Status(ctx, x.fleet.Select(x.plan.Observers))

@@ -7,6 +7,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/plan/view"
 	"github.com/hactl/hactl/app/cluster/spec"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases/health"
 )
 
 // NoPodNetwork is the note for a cluster without one.
@@ -27,6 +28,9 @@ func (b *builder) prove() {
 	due := b.dueForCheck(on)
 	nodes := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return stays(h) && due(h) })
 	b.Suspects = names(where(nodes, func(h spec.Host) bool { return b.Facts(h).Files[state.SuspectFile] != "" }))
+	if c := b.State.Cluster; c != nil && b.Intent != view.Rebuild { // other data brings other Nodes
+		b.HasNoSuspectNode = !slices.ContainsFunc(c.Status.Nodes.Items, func(n health.Node) bool { return n.Suspect })
+	}
 	// A cluster whose API does not answer has whatever network it had before.
 	unknownNetwork := b.Intent != view.Converge && b.State.Cluster == nil
 	noNetwork := !unknownNetwork && !b.mayGetPodNetwork()

@@ -57,6 +57,8 @@ type Plan struct {
 	Questions Questions `json:"-"`
 	// Suspects are the nodes with SuspectFile.
 	Suspects []string `json:"-"`
+	// HasNoSuspectNode says that no Node had SuspectAnnotation before the run.
+	HasNoSuspectNode bool `json:"-"`
 	// BadWorkers were silent or not Ready before the run, through no fault of an earlier one.
 	BadWorkers []string `json:"-"`
 	// ClientsMayWait says that a restart may leave the endpoint without a server for a while.
