@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/clustertest"
 	"github.com/hactl/hactl/app/cluster/plan"
 	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 )
 
@@ -63,5 +64,26 @@ func TestSlowEtcdHostSpeaksForItsMember(t *testing.T) {
 		if _, err := cluster.Reboot(s.Context(), in, cluster.RebootOptions{BootedBefore: time.Now()}); !errors.Is(err, errOnlyPlanned) {
 			s.Errorf("all members work, but the reboot is not offered: %v", err)
 		}
+	})
+}
+
+func TestStatusOfAPlanIsNewerThanACommandThatWasStillRunning(t *testing.T) {
+	running(t, func(s *site) {
+		const busyFor = 3 * time.Second
+		began := time.Now()
+		var lastStatus time.Duration
+		s.Machines["worker-1"].Lie = func(f *nodeinfo.Facts) {
+			if time.Since(began) < busyFor {
+				f.Busy = "hactl node refresh"
+			}
+		}
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			if strings.HasPrefix(line, "hactl status") {
+				lastStatus = time.Since(began)
+			}
+			return nil
+		}
+		s.reboot(cluster.RebootOptions{BootedBefore: began.Add(-48 * time.Hour)}).exits(0, "Nothing to do")
+		equal(s, "the time of the last status", busyFor, lastStatus)
 	})
 }

@@ -123,20 +123,27 @@ func (o *observer) etcd(ctx context.Context) {
 	}
 }
 
-// cluster asks one control plane, preferably one that stays. Workers are never asked.
-func (o *observer) cluster(ctx context.Context) error {
+// planesOf returns the control planes, first those that stay.
+func planesOf(f *fleet.Fleet) []*fleet.Host {
 	var staying, leaving []*fleet.Host
-	for _, h := range o.fleet.Hosts {
+	for _, h := range f.Hosts {
 		switch {
-		case h.Role != spec.ControlPlane || !o.state.Hosts[h.Name].Joined():
+		case h.Role != spec.ControlPlane:
 		case h.Absent:
 			leaving = append(leaving, h)
 		default:
 			staying = append(staying, h)
 		}
 	}
-	status, via, err := o.status(ctx, append(staying, leaving...))
+	return append(staying, leaving...)
+}
+
+// cluster asks one control plane, preferably one that stays. Workers are never asked.
+func (o *observer) cluster(ctx context.Context) error {
+	joined := slices.DeleteFunc(planesOf(o.fleet), func(h *fleet.Host) bool { return !o.state.Hosts[h.Name].Joined() })
+	status, via, err := o.status(ctx, joined)
 	if err == nil {
+		staying := slices.DeleteFunc(slices.Clone(joined), func(h *fleet.Host) bool { return h.Absent })
 		status, via = o.preferServing(ctx, staying, status, via)
 	}
 	if err != nil {

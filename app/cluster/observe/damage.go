@@ -137,11 +137,8 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 }
 
 func (e *Examination) examineCluster(ctx context.Context, f *fleet.Fleet) {
-	planes := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
-	staying := slices.DeleteFunc(slices.Clone(planes), func(h *fleet.Host) bool { return h.Absent })
-	leaving := slices.DeleteFunc(planes, func(h *fleet.Host) bool { return !h.Absent })
 	var via *fleet.Host
-	e.Report, via, e.Unavailable = firstStatus(ctx, append(staying, leaving...), "status", "--diagnose-objects")
+	e.Report, via, e.Unavailable = firstStatus(ctx, planesOf(f), "status", "--diagnose-objects")
 	if e.Report == nil {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/failure"
@@ -43,6 +44,9 @@ type observer struct {
 	search *search
 	// partial is the status of a control plane that does not reach the API, or nil.
 	partial *health.Status
+	early   *earlyStatus
+	// wasBusy says that a host has reported a command that was still running.
+	wasBusy atomic.Bool
 }
 
 // State returns what the hosts report. It waits for node commands that are still running.
@@ -53,13 +57,16 @@ func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, q Questions) (*vie
 
 func (o *observer) observe(ctx context.Context) (*view.State, error) {
 	o.fleet.BeginStage("observe", len(o.fleet.Hosts))
+	o.early = o.askEarly(ctx)
+	defer o.early.abandon()
 	if o.hosts(ctx); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	var etcd sync.WaitGroup
-	etcd.Go(func() { o.etcd(ctx) })
+	var beside sync.WaitGroup
+	beside.Go(func() { fleet.Each(o.fleet.Hosts, func(h *fleet.Host) { o.details(ctx, h) }) })
+	beside.Go(func() { o.etcd(ctx) })
 	err := o.cluster(ctx)
-	etcd.Wait()
+	beside.Wait()
 	o.learnAddresses()
 	c := o.state.Cluster
 	isStacked := c != nil && c.Status.Datastore == nil && !c.Status.Etcd.External
@@ -122,11 +129,21 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 		}
 	}
 	state.Clock = view.ReadClock(asked, facts.Time, time.Now())
+	state.Facts = *facts
+	state.BootedAt = time.Now().Add(facts.BootTime.Sub(facts.Time))
+	return nil
+}
+
+// details asks a host the questions that depend on its facts. The cluster is asked meanwhile, and must not need the answers.
+func (o *observer) details(ctx context.Context, h *fleet.Host) {
+	state := o.state.Hosts[h.Name]
+	if state == nil {
+		return
+	}
+	facts := &state.Facts
 	if o.asks.Firewall && o.spec.OpenFirewall && facts.Firewall != "" && !h.Absent {
 		state.FirewallClosed = o.firewallClosed(ctx, h, facts.LoadBalancer)
 	}
-	state.Facts = *facts
-	state.BootedAt = time.Now().Add(facts.BootTime.Sub(facts.Time))
 	if o.asks.Addresses {
 		state.ServerAddresses = resolve(ctx, h, view.ServerOf(facts.Kubelet.Server).Host)
 	}
@@ -147,7 +164,6 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 		flags, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", kubeletFlagsFile}}) // no file, no flags
 		state.KubeletFlags = string(flags)
 	}
-	return nil
 }
 
 func (o *observer) factsCommand(h *fleet.Host) []string {
@@ -209,6 +225,7 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 		if facts, err = askFacts(ctx, o.spec, h, args...); err != nil || facts.Busy == "" {
 			return false, err
 		}
+		o.wasBusy.Store(true)
 		busy := "another command is still running: " + textfile.Foreign(facts.Busy)
 		o.fleet.Notify(fleet.Event{Kind: workflow.Progress, Host: h.Name, Step: "node facts", Reason: busy})
 		return true, faults.CodeTimeout.Fault(busy, nil, "wait for it, or stop it")

@@ -68,6 +68,9 @@ func (o *observer) searchHost(ctx context.Context, h *fleet.Host) *nodeinfo.Fact
 	args := o.factsCommand(h)
 	shared := slices.DeleteFunc(o.spec.SharedFiles(h.Host), func(file string) bool { return slices.Contains(args, file) })
 	facts, err := askFacts(ctx, o.spec, h, slices.Concat(args, shared, []string{"--diagnose", string(plan.HostScope(h.Host))})...)
+	if err == nil && facts.Busy != "" {
+		o.wasBusy.Store(true)
+	}
 	o.search.mu.Lock()
 	defer o.search.mu.Unlock()
 	if err != nil || facts.Busy != "" {
@@ -87,12 +90,9 @@ func (o *observer) searchHost(ctx context.Context, h *fleet.Host) *nodeinfo.Fact
 
 // status returns the status for the plan. Damage would replace some of its findings.
 func (o *observer) status(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.Host, error) {
-	if o.search == nil {
-		return Status(ctx, planes)
-	}
-	status, via, err := firstStatus(ctx, planes, "status", "--skip-diff", "--diagnose-objects")
-	if err != nil {
-		return status, nil, err
+	status, via, err := o.statusOf(ctx, planes)
+	if err != nil || o.search == nil {
+		return status, via, err
 	}
 	o.search.Status, o.search.Objects, o.search.Examiner = status, status.Damage, via.Name
 	if len(status.Damage) > 0 || status.Incomplete {
