@@ -63,14 +63,11 @@ func (in Input) apply() operation {
 
 // converged plans again: commands that succeed do not prove that the cluster matches the file.
 func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error {
-	in.Lost = nil
-	awaitEndpoint(ctx, f, r.Observers)
-	again := in.apply()
-	again.diagnose = false // the ending does
-	rest, err := in.decide(ctx, f, again)
+	rest, err := in.planAgain(ctx, f, r.Observers)
 	if err != nil {
 		return err
 	}
+	r.seenAfter = rest.seen
 	r.Left = rest.Left
 	r.Settled = rest.Settled
 	// A plan looks only once, and API servers that new nodes keep busy can be unready for a moment.
@@ -102,6 +99,21 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	}
 	return faults.CodeFailed.Fault("all steps have run, but the cluster still differs from the file", errors.Join(left...),
 		append(fixes, "see what is left: hactl cluster plan")...)
+}
+
+// planAgain returns the plan after a run, whose questions are also those of the ending. One that may have failed for want
+// of the endpoint is made once more, when that has had its time.
+func (in Input) planAgain(ctx context.Context, f *fleet.Fleet, planes []string) (*Result, error) {
+	in.Lost = nil
+	op := in.apply()
+	op.asks.ManualChanges = true
+	rest, err := in.decide(ctx, f, op)
+	hasEndpoint := err == nil && rest.state.Cluster != nil && view.DeadEndpoint(rest.state.Cluster.Status) == nil
+	if hasEndpoint || ctx.Err() != nil {
+		return rest, err
+	}
+	awaitEndpoint(ctx, f, planes)
+	return in.decide(ctx, f, op)
 }
 
 // isPostponed reports whether a stage is that of an addon which an earlier plan has left out, or needs one.

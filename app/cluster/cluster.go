@@ -205,7 +205,7 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, op operation) (*Re
 	if err != nil || !r.Done || op.destroys {
 		return r, err
 	}
-	end, err := in.end(ctx, f, ending{purpose: op.purpose, before: r.before, plan: &r.Plan})
+	end, err := in.end(ctx, f, ending{purpose: op.purpose, before: r.before, plan: &r.Plan, seen: r.seenAfter})
 	if err != nil {
 		return nil, err
 	}

@@ -83,6 +83,8 @@ type ending struct {
 	reported []nodeinfo.Damage
 	// hasFailed says that no wait can save the run.
 	hasFailed bool
+	// seen is a search for damage after the last step, which may save the first look. It may be nil.
+	seen *observe.Examination
 }
 
 // outcome is one weighed diagnosis. Its findings and its damage fail the run, and its notes do not.
@@ -105,8 +107,8 @@ type outcome struct {
 func (in Input) end(ctx context.Context, f *fleet.Fleet, e ending) (*outcome, error) {
 	w := watch{began: time.Now(), firstSeen: map[subject]time.Time{}}
 	for {
-		seen := observe.Examine(ctx, f, in.Spec)
-		o := in.weigh(e, seen, in.concernsOf(ctx, f, seen))
+		o := in.look(ctx, f, e)
+		e.seen = nil
 		awaited := ""
 		if !e.hasFailed {
 			awaited = w.awaits(o, time.Now())
@@ -124,6 +126,17 @@ func (in Input) end(ctx context.Context, f *fleet.Fleet, e ending) (*outcome, er
 		case <-time.After(lookPause):
 		}
 	}
+}
+
+// look weighs one diagnosis. It takes no bad news from an earlier search, after which the plan may have waited.
+func (in Input) look(ctx context.Context, f *fleet.Fleet, e ending) *outcome {
+	if e.seen.Reuse(ctx, f) {
+		if o := in.weigh(e, e.seen, in.concernsOf(ctx, f, e.seen)); len(o.failing) == 0 {
+			return o
+		}
+	}
+	seen := observe.Examine(ctx, f, in.Spec)
+	return in.weigh(e, seen, in.concernsOf(ctx, f, seen))
 }
 
 // interrupted keeps what the result would have said, and what the ending was waiting for.

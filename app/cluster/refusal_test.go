@@ -96,10 +96,14 @@ func TestEndpointThatFailsForAMomentIsNotDead(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.apply().exits(0)
 		s.add("worker-2", "worker")
-		replanning, failures := false, 0
+		replanning, looks, failures := false, 0, 0
 		s.Before = func(_ *clustertest.Machine, line string) error {
-			replanning = replanning || s.Nodes["worker-2"] != nil && strings.HasPrefix(line, "hactl node facts")
-			fails := replanning && failures == 0 && strings.HasPrefix(line, "hactl status")
+			replanning = replanning || s.Nodes["worker-2"] != nil && strings.HasPrefix(line, "hactl check finish")
+			isOfPlan := replanning && strings.Contains(line, "--diagnose-objects")
+			if isOfPlan {
+				looks++
+			}
+			fails := isOfPlan && looks <= 2 // both before and after the wait for the endpoint
 			if fails {
 				failures++
 			}
@@ -107,7 +111,7 @@ func TestEndpointThatFailsForAMomentIsNotDead(t *testing.T) {
 			return nil
 		}
 		s.apply().exits(0)
-		equal(s, "failed looks at the endpoint", 1, failures)
+		equal(s, "failed looks at the endpoint", 2, failures)
 	})
 }
 

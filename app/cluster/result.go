@@ -44,6 +44,8 @@ type Result struct {
 	seen  *observe.Examination
 	// before is what was wrong before the first step.
 	before baseline
+	// seenAfter is the search for damage within the questions of the plan after the run, or nil.
+	seenAfter *observe.Examination
 }
 
 // Code is 1 if something that the file asks for had to be skipped, or if the cluster is damaged or needs attention.

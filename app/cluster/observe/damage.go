@@ -37,6 +37,8 @@ type Examination struct {
 	OwnsLock bool
 
 	clocks map[string]view.Clock // by host
+	// asked is when the Search began that has made it.
+	asked fleet.Moment
 }
 
 // Examine lets each host look for its damage, and one control plane for that of the cluster's

@@ -50,7 +50,10 @@ func (o *observer) statusOf(ctx context.Context, planes []*fleet.Host) (*health.
 }
 
 func (o *observer) statusCommand() []string {
-	args := []string{"status", "--skip-diff"}
+	args := []string{"status"}
+	if !o.asks.ManualChanges {
+		args = append(args, "--skip-diff")
+	}
 	if o.search != nil {
 		args = append(args, "--diagnose-objects")
 	}

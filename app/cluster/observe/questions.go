@@ -45,6 +45,8 @@ type Questions struct {
 	ProxyServer bool
 	// Upgrade asks for the plan of an upgrade, if one is due.
 	Upgrade bool
+	// ManualChanges lets the status look for these, as in Examine.
+	ManualChanges bool
 
 	// ShortPatience shortens the wait for a command that still runs on a worker or a load balancer.
 	ShortPatience bool

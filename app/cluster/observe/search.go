@@ -31,6 +31,7 @@ type search struct {
 // Search is State, and also returns what Examine would have found. That is nil if Examine has to tell.
 func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, q Questions) (_ *view.State, _ *Examination, _ error) {
 	found := &search{}
+	found.asked = f.Now()
 	found.Diagnosis = diagnosis.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}, Answers: f.Answers}
 	o := &observer{fleet: f, spec: s, asks: q, search: found}
 	state, err := o.observe(ctx)
@@ -43,6 +44,16 @@ func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, q Questions) (_ *
 	}
 	found.Report = found.Status
 	return state, &found.Examination, nil
+}
+
+// Reuse completes the examination of a Search with ManualChanges, so that it can stand for Examine. It reports false if
+// that is nil, or no longer current.
+func (e *Examination) Reuse(ctx context.Context, f *fleet.Fleet) bool {
+	if e == nil || !f.IsCurrent(e.asked) {
+		return false
+	}
+	e.examineSplit(ctx, f)
+	return true
 }
 
 // Glance returns the examination that a state amounts to if no control plane reaches the API. It asks nothing, so it
