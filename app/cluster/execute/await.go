@@ -50,10 +50,14 @@ func (x *executor) await(ctx context.Context, host string, conditions ...conditi
 	}
 	x.latest.Store(nil)
 	observers := x.fleet.Select(x.plan.Observers)
+	ask := observe.Status
+	if len(x.fleet.Silent) == 0 { // a cluster that has just been changed is often slow
+		ask = observe.PatientStatus
+	}
 	began, progressed, seen := time.Now(), time.Now(), map[string]bool{}
 	err = fleet.Retry(ctx, settleMost, func() (bool, error) {
 		asked := x.fleet.Now()
-		status, _, err = observe.Status(ctx, observers)
+		status, _, err = ask(ctx, observers)
 		if err == nil {
 			if err = lacking(status, conditions); err != nil && !seen[err.Error()] {
 				seen[err.Error()], progressed = true, time.Now()

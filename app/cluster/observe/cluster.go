@@ -31,6 +31,18 @@ func Status(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.H
 	return firstStatus(ctx, planes, "status", "--skip-diff")
 }
 
+// PatientStatus is Status, but does not begin with a short attempt. It takes long if a host of the cluster is dead.
+func PatientStatus(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.Host, error) {
+	return firstStatus(ctx, planes, withPatience([]string{"status", "--skip-diff"})...)
+}
+
+func withPatience(args []string) []string {
+	if slices.Contains(args, "--timeout") {
+		return args
+	}
+	return slices.Concat(args, []string{"--timeout", patientStatus})
+}
+
 const (
 	// patientStatus is how long a further attempt at a status may take.
 	patientStatus = "15s"
@@ -42,7 +54,7 @@ const (
 // members and services for dead, so its findings are asked for again.
 func askPatiently(ctx context.Context, h *fleet.Host, s *health.Status, args []string) *health.Status {
 	for range patientAttempts {
-		again, err := fleet.Ask[health.Status](ctx, h, slices.Concat(args, []string{"--timeout", patientStatus})...)
+		again, err := fleet.Ask[health.Status](ctx, h, withPatience(args)...)
 		if err != nil {
 			break
 		}
