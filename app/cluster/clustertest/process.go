@@ -302,6 +302,8 @@ func (p *process) kubectl() (string, bool) {
 	case p.has("rollout"):
 		p.record()
 		return "", p.awaitPods(path.Base(p.argv[3])) && p.serves(p.m)
+	case p.has("wait") && strings.Contains(p.line(), " node/"):
+		return "", p.serves(p.m) && p.watchNodes()
 	case p.has("wait"):
 		p.record()
 	case strings.Contains(p.line(), "creationTimestamp"):

@@ -174,7 +174,7 @@ func (p *process) status() error {
 	p.Applications.NodesListed += len(p.Nodes)
 	for _, name := range slices.Sorted(maps.Keys(p.Nodes)) {
 		m := p.Machines[name]
-		isReady := m.runs() && !m.pods.isHeld && !m.Broken && len(p.objects) > 0
+		isReady := p.isReady(m)
 		n := health.Node{Name: name, Ready: isReady, Version: m.Kubelet.Running, Address: m.Addresses[0]}
 		if !isReady {
 			n.Reason = p.whyUnready(m)
@@ -216,6 +216,23 @@ func (p *process) status() error {
 	}
 	p.result = encode(status)
 	return nil
+}
+
+func (w *World) isReady(m *Machine) bool {
+	return m.runs() && !m.pods.isHeld && !m.Broken && len(w.objects) > 0
+}
+
+// watchNodes is kubectl wait for Nodes that are to become Ready.
+func (p *process) watchNodes() bool {
+	isLate := func(word string) bool {
+		name, isNode := strings.CutPrefix(word, "node/")
+		return isNode && p.Nodes[name] != nil && !p.isReady(p.Machines[name])
+	}
+	left, _ := time.ParseDuration(p.value("--timeout"))
+	for ; left > 0 && slices.ContainsFunc(p.argv, isLate); left -= time.Second {
+		p.sleep(time.Second)
+	}
+	return left > 0
 }
 
 func (p *process) whyUnready(m *Machine) string {

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -55,9 +56,13 @@ func (x *executor) await(ctx context.Context, host string, conditions ...conditi
 		ask = observe.PatientStatus
 	}
 	began, progressed, seen := time.Now(), time.Now(), map[string]bool{}
+	var via *fleet.Host
 	err = fleet.Retry(ctx, settleMost, func() (bool, error) {
+		if late, is := errors.AsType[unreadyError](err); is {
+			observe.WatchNodes(ctx, x.spec, via, late.nodes)
+		}
 		asked := x.fleet.Now()
-		status, _, err = ask(ctx, observers)
+		status, via, err = ask(ctx, observers)
 		if err == nil {
 			if err = lacking(status, conditions); err != nil && !seen[err.Error()] {
 				seen[err.Error()], progressed = true, time.Now()
@@ -82,11 +87,16 @@ func readiness(s *health.Status) map[string]bool {
 	return ready
 }
 
+// unreadyError is the error of nodesReady.
+type unreadyError struct{ nodes []string }
+
+func (e unreadyError) Error() string { return "not Ready: " + report.Names(e.nodes, report.Most) }
+
 func nodesReady(names []string) condition {
 	return func(s *health.Status) error {
 		ready := readiness(s)
 		if late := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return ready[n] }); len(late) > 0 {
-			return fmt.Errorf("not Ready: %s", report.Names(late, report.Most))
+			return unreadyError{nodes: late}
 		}
 		return nil
 	}
