@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -26,5 +27,25 @@ func TestWaitForANodeAsksForFewStatuses(t *testing.T) {
 		}
 		s.apply().exits(0)
 		equal(s, "statuses in a minute", 4, statuses)
+	})
+}
+
+func TestNewHostThatFailsBesideTheCheckStopsNoOther(t *testing.T) {
+	running(t, func(s *site) {
+		s.addWorkers(3)
+		s.set("Hosts", "files: [{from: "+s.writeLocal("motd", "hello")+", to: /etc/motd}]")
+		s.failOn("worker-2", "node prepare", errors.New("no mirror answers"))
+		s.apply().exits(1, "no mirror answers").ran("worker-3: join")
+		s.neverRan("worker-2: hactl join")
+		equal(s, "the file of an old host", "hello", s.Machines["cp-2"].Disk["/etc/motd"])
+	})
+}
+
+func TestCheckThatCanRefuseARunComesBeforeNewHosts(t *testing.T) {
+	running(t, func(s *site) {
+		s.add("worker-2", "worker")
+		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: event-ttl, value: 2h}]}")
+		s.failOn("cp-1", "check start", errors.New("no test pod"))
+		s.apply().exits(1, "nothing has been changed").unchanged()
 	})
 }

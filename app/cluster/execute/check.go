@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/advice"
@@ -22,15 +23,37 @@ import (
 // baselineLimit is short, because nothing has just restarted.
 const baselineLimit = 20 * time.Second
 
-// beforeChanges finds out what is broken already, and marks the nodes that the run will have to check.
-func (x *executor) beforeChanges(ctx context.Context) error {
+// beforeChanges finds out what is broken already, and marks the nodes that the run will have to check. Meanwhile it
+// prepares new hosts. It returns the tasks that are left of the first stage.
+func (x *executor) beforeChanges(ctx context.Context, first step.Stage) ([]step.Task, error) {
 	final := x.plan.CheckStep()
 	if final == nil || len(x.plan.Stages) == 1 {
-		return nil
+		return first.Tasks, nil
 	}
-	if err := x.checkBaseline(ctx); err != nil {
-		return err
+	beside, rest := x.besideBaseline(first)
+	if err := x.checkBaseline(ctx, beside); err != nil {
+		return rest, err
 	}
+	return rest, x.markUnchecked(ctx, final)
+}
+
+// besideBaseline splits off the tasks that prepare hosts which the check before the changes does not involve. There are
+// none if that check can refuse the run.
+func (x *executor) besideBaseline(s step.Stage) (beside, rest []step.Task) {
+	if x.plan.Baseline == nil || !s.Prepares || x.plan.ChecksWaves() {
+		return nil, s.Tasks
+	}
+	for _, t := range s.Tasks {
+		if t.Has(step.InstallsSoftware) && !slices.Contains(x.plan.Baseline.Ready, t.Host) {
+			beside = append(beside, t)
+		} else {
+			rest = append(rest, t)
+		}
+	}
+	return beside, rest
+}
+
+func (x *executor) markUnchecked(ctx context.Context, final *step.Step) error {
 	if err := x.persist(ctx, final.Host, func() error { return x.fleet.BeginChanges(ctx) }); err != nil {
 		return err
 	}
@@ -50,13 +73,21 @@ func (x *executor) beforeChanges(ctx context.Context) error {
 	return problems.Err()
 }
 
-// checkBaseline returns an error if the check cannot run although the plan relies on it to stop in time.
-func (x *executor) checkBaseline(ctx context.Context) error {
+// checkBaseline returns an error if the check cannot run although the plan relies on it to stop in time. It ends with
+// the last of the tasks beside it.
+func (x *executor) checkBaseline(ctx context.Context, beside []step.Task) error {
 	s := x.plan.Baseline
 	if s == nil {
 		return nil
 	}
-	x.fleet.BeginStage("check before the changes", 1)
+	title := "check before the changes"
+	if len(beside) > 0 {
+		title = "prepare, and " + title
+	}
+	x.fleet.BeginStage(title, 1+step.Stage{Tasks: beside}.Steps())
+	var preparing sync.WaitGroup
+	defer preparing.Wait()
+	preparing.Go(func() { _ = x.wave(ctx, beside...) }) // the caller sees the end of ctx
 	err := x.fleet.Track(s.Host, s.Title(), func() error {
 		return x.persist(ctx, s.Host, func() (err error) {
 			x.baseline, err = podcheck.Run(ctx, x.fleet, x.fleet.Host(s.Host), podcheck.Options{Nodes: s.Ready, Limit: baselineLimit})

@@ -79,11 +79,11 @@ func Run(ctx context.Context, f *fleet.Fleet, s *spec.Spec, p *step.Plan) error 
 	x := &executor{fleet: f, spec: s, plan: p, drains: newDrains()}
 	x.ahead.begin(ctx)
 	var stopped error // by a cause that is not a task's
-	begin := sync.OnceValue(func() error { return x.beforeChanges(ctx) })
 	for i, stage := range p.Stages {
 		x.later, x.pace = p.Stages[i+1:], stage.Pace
-		if i >= p.Preliminary && stopped == nil && x.failures.Err() == nil && !x.halted.Load() {
-			stopped = begin()
+		isUnharmed := x.failures.Err() == nil // by the earlier stages
+		if i == p.Preliminary && stopped == nil && isUnharmed && !x.halted.Load() {
+			stage.Tasks, stopped = x.beforeChanges(ctx, stage)
 		}
 		hasSucceeded := stopped == nil && ctx.Err() == nil && !x.halted.Load() && x.failures.Err() == nil
 		if hasSucceeded && stage.WayOn != nil {
@@ -91,13 +91,14 @@ func Run(ctx context.Context, f *fleet.Fleet, s *spec.Spec, p *step.Plan) error 
 		}
 		preparesNewCluster := i == p.Preliminary && p.Target == nil && !p.Rescues && stage.Pace == step.Parallel
 		switch {
+		case len(stage.Tasks) == 0:
 		case stage.OnFailure == step.CleanUp:
 			x.cleanUp(context.WithoutCancel(ctx), stage)
 		case stopped != nil || ctx.Err() != nil || x.halted.Load():
 		case x.troubles.blocks(stage):
-		case x.failures.Err() == nil && preparesNewCluster:
+		case isUnharmed && preparesNewCluster:
 			stopped = x.prepareNew(ctx, stage, p.Stages[i+1:])
-		case x.failures.Err() == nil:
+		case isUnharmed:
 			stopped = x.stage(ctx, stage)
 		case stage.OnFailure == step.SpareWorkers:
 			stage.Tasks = slices.DeleteFunc(slices.Clone(stage.Tasks), func(t step.Task) bool { return x.failures.Has(t.Host) })
