@@ -3,9 +3,11 @@ package cluster_test
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/clustertest"
 )
 
@@ -48,4 +50,33 @@ func TestCheckThatCanRefuseARunComesBeforeNewHosts(t *testing.T) {
 		s.failOn("cp-1", "check start", errors.New("no test pod"))
 		s.apply().exits(1, "nothing has been changed").unchanged()
 	})
+}
+
+func TestWaveIsCheckedUnlessAllOfItIsUntouched(t *testing.T) {
+	for untouched, want := range map[int32][]string{
+		0: {"cp-1", "worker-1", "worker-2,worker-3"},
+		2: {"cp-1", "worker-2,worker-3"},
+		4: {"cp-1"},
+	} {
+		running(t, func(s *site) {
+			for _, n := range []string{"2", "3", "4"} { // after worker-1
+				s.file += "- {name: worker-" + n + ", address: 10.0.0.2" + n + "}\n"
+			}
+			s.set("Hosts", "maxUnavailable: 2")
+			s.apply().exits(0)
+			s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: event-ttl, value: 2h}]}")
+			s.Checked = nil
+			const planes = 2 // which are refreshed first
+			var refreshed atomic.Int32
+			in := s.input()
+			in.Access.Dialer = amendedDialer{in.Access.Dialer, amendment{"refresh", func(output string) string {
+				if refreshed.Add(1) > planes+untouched {
+					return output
+				}
+				return strings.Replace(output, `"result":{}`, `"result":{"untouched":true}`, 1)
+			}}}
+			s.saw(cluster.Apply(s.Context(), in)).exits(0)
+			equal(s, "the checks between the first and the last", want, s.Checked[1:len(s.Checked)-1])
+		})
+	}
 }

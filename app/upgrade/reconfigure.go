@@ -252,6 +252,8 @@ type ReconfigureResult struct {
 	Remaining []string `json:"remaining,omitempty"`
 	// Again says that a change of failover takes another run, once no node remains.
 	Again bool `json:"again,omitempty"`
+	// Untouched says that a refresh has found the node's files right for a configuration that it lacked.
+	Untouched bool `json:"untouched,omitempty"`
 	// Unnamed are control planes whose certificates lack the name of a new endpoint, or whose
 	// load balancers lack its port, so that clients do not use it yet.
 	Unnamed []string       `json:"controlPlanesWithoutName,omitempty"`

@@ -26,11 +26,27 @@ func Refresh(ctx context.Context, a *app.App, in ReconfigureInput, title func(st
 	if err != nil {
 		return nil, err
 	}
+	begun, unreadable := rollout.Begun(ctx, x.m.Host)
 	r, err := x.refresh(ctx, in, p)
-	if err == nil {
-		x.updateServices(ctx)
+	if err != nil {
+		return r, err
 	}
-	return r, err
+	x.updateServices(ctx)
+	mayResume := unreadable != nil || len(begun) > 0
+	r.Untouched = !in.DryRun && !mayResume && x.hasOnlyFollowed()
+	return r, nil
+}
+
+// hasOnlyFollowed reports whether this run is the one that has given the node the configuration, and has had nothing to
+// change for that but records and the modes of files.
+func (x *session) hasOnlyFollowed() bool {
+	followed := rollout.FollowedPhase().Name
+	harmless := []string{followed, hardenKubeletPhase().Name, endPhase().Name}
+	for _, p := range slices.Concat(checkPhases(), beginPhases()) {
+		harmless = append(harmless, p.Name)
+	}
+	hasChanged := slices.ContainsFunc(x.worked, func(name string) bool { return !slices.Contains(harmless, name) })
+	return slices.Contains(x.worked, followed) && !hasChanged
 }
 
 // updateServices gives the services the hactl that has just changed this node, so that no timer

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/kube"
@@ -41,6 +42,38 @@ func (p *plane) annotate(id string) {
 }
 
 func (p *plane) follow() error { return Follow(p.T.Context(), p.app, p.notify) }
+
+func TestRefreshOfAWorkerSaysWhenItHasTouchedNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(*plane)
+		want    bool
+	}{
+		"FilesAreRight": {prepare: func(p *plane) { p.annotate("unknown") }, want: true},
+		"FilesAreOld": {prepare: func(p *plane) {
+			p.annotate("unknown")
+			p.editConfigMap("kubelet-config", "kubelet", "maxPods: 50", "maxPods: 51")
+		}},
+		"FollowedEarlier": {prepare: func(*plane) {}},
+		"Interrupted": {prepare: func(p *plane) {
+			p.annotate("unknown")
+			task := &rollout.Task{Files: p.Host, Config: published(p.T, p.Ports())}
+			p.must(rollout.BeginPhase().Apply(p.T.Context(), task))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPlane(t, func(t *testing.T, p *plane) {
+				p.must(p.apply("apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nmaxPods: 50\n"))
+				c.prepare(p)
+				p.must(p.Host.RemoveAll(t.Context(), config.ManifestsDir)) // which makes it a worker
+				r, err := Refresh(t.Context(), p.app, ReconfigureInput{}, func(string) {}, p.notify)
+				p.must(err)
+				if r.Untouched != c.want {
+					t.Errorf("untouched is %t", r.Untouched)
+				}
+			})
+		})
+	}
+}
 
 func TestFollowSigned(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {

@@ -24,6 +24,8 @@ type session struct {
 	// own is the URL of this node's API server, "" on a worker.
 	own        string
 	kubeconfig string
+	// worked names the phases that have had something to do.
+	worked []string
 }
 
 // output receives the titles and the events of a command.
@@ -81,7 +83,14 @@ func recoverServer(ctx context.Context, m *app.Machine, in ReconfigureInput, out
 
 // run runs the phases that only names, or all of the list.
 func (x *session) run(ctx context.Context, list []workflow.Phase[configuring], s *configuring, only ...string) error {
-	return workflow.Run(ctx, list, s, workflow.Options{Only: only, Notify: app.Visible(list, x.notify), Now: x.m.Now})
+	show := app.Visible(list, x.notify)
+	notify := func(e workflow.Event) {
+		if e.Depth == 0 && e.Kind == workflow.Finished {
+			x.worked = append(x.worked, e.Phase)
+		}
+		show(e)
+	}
+	return workflow.Run(ctx, list, s, workflow.Options{Only: only, Notify: notify, Now: x.m.Now})
 }
 
 // recorded returns the configuration of the cluster, with that of kube-proxy. It refuses a worker.

@@ -68,6 +68,8 @@ type executor struct {
 	troubles troubles
 	misses   misses
 	census   census
+	// untouched is that of the current wave.
+	untouched untouched
 	// newNodes are those that the step Register has found, and isPlane says which Nodes have the role of a control plane.
 	newNodes []string
 	isPlane  map[string]bool

@@ -37,6 +37,7 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 		if err != nil {
 			return err
 		}
+		x.untouched.clear()
 		wave = x.drainInTurn(ctx, wave)
 		err = x.wave(ctx, wave...)
 		for _, t := range wave {
@@ -70,7 +71,8 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 		})
 		guards := len(tasks) > 0 || len(next.Undo) > 0
 		rollsOn := len(x.later) > 0 && x.later[0].Pace == step.Rolling
-		if (next.Role == spec.Worker || next.Canary) && guards || next.Host == prover && (guards || rollsOn) {
+		isDue := (next.Role == spec.Worker || next.Canary) && guards || next.Host == prover && (guards || rollsOn)
+		if isDue && !x.untouched.hasAll(wave) {
 			if err := x.checkWave(ctx, next, x.mustReturn(before, wave)); err != nil {
 				return x.undo(ctx, wave, err)
 			}

@@ -171,7 +171,10 @@ func (x *executor) attempt(ctx context.Context, t step.Task, s step.Step) (err e
 	case step.Forget:
 		return x.forget(ctx, s, t.Host)
 	}
-	_, err = x.command(ctx, s)
+	out, err := x.command(ctx, s)
+	if err == nil {
+		x.untouched.note(t, out)
+	}
 	return err
 }
 
