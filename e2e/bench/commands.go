@@ -3,11 +3,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,13 +44,15 @@ type operation struct {
 	// edit is a sed script for the cluster file, and lose are the hosts that fall silent.
 	edit string
 	lose []string
+	// repeats is the number of further runs of a short command that changes nothing. The median one counts.
+	repeats int
 }
 
 // operations follow each other on one cluster. They have the addresses of the README.
 var operations = []operation{
 	{name: "the README's `apply`, from bare machines", command: "apply --yes"},
-	{name: "`status`", command: "status"},
-	{name: "an `apply` with nothing to do", command: "apply --yes"},
+	{name: "`status`", command: "status", repeats: 4},
+	{name: "an `apply` with nothing to do", command: "apply --yes", repeats: 4},
 	{name: "a new worker", command: "apply --yes", edit: "/^hosts:/a - {name: worker-2, address: 10.0.0.22}"},
 	{name: "a changed flag", command: "apply --yes", edit: "/^kind: ClusterConfiguration/a apiServer: {extraArgs: [{name: event-ttl, value: 2h}]}"},
 	{name: "`recover --lost`", command: "recover --lost cp-1,cp-2 --yes", lose: []string{"cp-1", "cp-2"}},
@@ -59,6 +63,9 @@ const breather = 5 * time.Second
 
 // measureCommands times the cluster commands of hactl and of the baseline, in turn.
 func measureCommands(ctx context.Context, o options, r *record) error {
+	if err := r.describeMachine(); err != nil {
+		return err
+	}
 	programs := map[tool]string{hactl: o.hactl, baseline: o.baseline}
 	var list []operated
 	for range o.operations {
@@ -91,7 +98,7 @@ func (o options) operate(ctx context.Context, lab *nodes.Lab, by tool, program s
 		return run, err
 	}
 	for i, op := range operations {
-		m, err := op.measure(ctx, lab)
+		m, err := op.median(ctx, lab)
 		events := filepath.Join(filepath.Dir(o.raw), fmt.Sprintf("bench-%s-%d.json", by, i+1))
 		if err := errors.Join(err, writeJSON(events, m)); err != nil {
 			return run, fmt.Errorf("%s: %w; its output is in %s", op.name, err, events)
@@ -126,6 +133,20 @@ func describeCluster(ctx context.Context, lab *nodes.Lab, program string) error 
 	return errors.Join(
 		operator.WriteFile(ctx, clusterFile, []byte(laptop.Localize(lab, string(file.Stdout))), 0o600),
 		operator.CopyTo(ctx, self, meter.Path, 0o755))
+}
+
+// median returns the middle one of an operation's runs, or the first that fails.
+func (op operation) median(ctx context.Context, lab *nodes.Lab) (meter.Result, error) {
+	var runs []meter.Result
+	for range 1 + op.repeats {
+		m, err := op.measure(ctx, lab)
+		if err != nil {
+			return m, err
+		}
+		runs = append(runs, m)
+	}
+	slices.SortFunc(runs, func(a, b meter.Result) int { return cmp.Compare(a.Ended.Sub(a.Began), b.Ended.Sub(b.Began)) })
+	return runs[len(runs)/2], nil
 }
 
 // measure fails unless the command exits with 0.

@@ -55,9 +55,8 @@ type series struct {
 	Pairs           []pair
 }
 
-// describe adds the machine and the versions to the record. It returns an error if the
-// record has measurements of another machine.
-func (r *record) describe(ctx context.Context, lab *nodes.Lab) error {
+// describeMachine returns an error if the record has measurements of another machine.
+func (r *record) describeMachine() error {
 	this, err := machine.This()
 	if err != nil {
 		return err
@@ -66,6 +65,14 @@ func (r *record) describe(ctx context.Context, lab *nodes.Lab) error {
 		return fmt.Errorf("the record is of another machine: %s; this one: %s", r.Machine, this)
 	}
 	r.Machine = this
+	return nil
+}
+
+// describe adds the machine and the versions to the record.
+func (r *record) describe(ctx context.Context, lab *nodes.Lab) error {
+	if err := r.describeMachine(); err != nil {
+		return err
+	}
 	versions, err := machine.Versions(ctx, lab)
 	for _, v := range versions {
 		if slices.Contains(r.Versions, v) {

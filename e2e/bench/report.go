@@ -34,7 +34,11 @@ func report(r record) string {
 // writeCircumstances writes what all figures depend on.
 func (r record) writeCircumstances(b *strings.Builder) {
 	versions := slices.DeleteFunc(slices.Clone(r.Versions), func(v machine.Version) bool { return v.Of == string(hactl) })
-	fmt.Fprintf(b, "Measured on %s, with %s.\n", r.Machine, machine.Describe(versions))
+	fmt.Fprintf(b, "Measured on %s", r.Machine)
+	if len(versions) > 0 { // bare machines get their software from hactl
+		fmt.Fprintf(b, ", with %s", machine.Describe(versions))
+	}
+	b.WriteString(".\n")
 	if others := r.others(); others.Median > idle {
 		fmt.Fprintf(b, "\n**The machine was not idle: other programs took %s %% of it. These numbers are rough.**\n", cell(others))
 	}
