@@ -122,10 +122,7 @@ func (w *World) Boot() error {
 	w.File("/var/lib/kubelet/pki/kubelet-client-current.pem", "certificate and key", 0o600)
 	time.AfterFunc(3*time.Second, func() { w.Up.Store(true) })
 	time.AfterFunc(4*time.Second, func() {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: w.NodeName}}
-		if w.API.Get(context.Background(), node) != nil { // a kubelet that restarts keeps its Node
-			_ = w.API.Set(node)
-		}
+		_ = w.API.Set(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: w.NodeName}})
 	})
 	return nil
 }
