@@ -97,7 +97,9 @@ var parts = []part{
 }
 
 func run(ctx context.Context, o options) (err error) {
-	if o.pairs < 1 || o.otherPairs < 1 || o.warmUp < 0 || o.upgrades < 0 || o.operations < 0 {
+	lacksPairs := min(o.pairs, o.otherPairs) < 1
+	hasNegativeCount := min(o.warmUp, o.upgrades, o.operations) < 0
+	if lacksPairs || hasNegativeCount {
 		return errors.New("--pairs and --other-pairs must be at least 1, --warm-up, --upgrades and --commands at least 0")
 	}
 	var r record

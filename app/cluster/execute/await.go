@@ -43,7 +43,7 @@ type sighting struct {
 	asked  fleet.Moment
 }
 
-// await returns the first status that meets all conditions, which is that of the previous wait while it is current.
+// await returns the first status that meets all conditions. It reuses the previous wait's status while that is current.
 // Progress is reported for the host.
 func (x *executor) await(ctx context.Context, host string, conditions ...condition) (status *health.Status, err error) {
 	if last := x.latest.Load(); last != nil && x.fleet.IsCurrent(last.asked) && lacking(last.status, conditions) == nil {

@@ -68,7 +68,7 @@ type executor struct {
 	troubles troubles
 	misses   misses
 	census   census
-	// untouched is that of the current wave.
+	// untouched has the current wave's workers that have had nothing to change.
 	untouched untouched
 	// newNodes are those that the step Register has found, and isPlane says which Nodes have the role of a control plane.
 	newNodes []string

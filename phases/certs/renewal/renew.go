@@ -51,7 +51,7 @@ func (t *Task) renew(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// algorithm returns that of an item's new key.
+// algorithm returns the key algorithm for an item's new key.
 func (t *Task) algorithm(p *plan) certs.Algorithm {
 	if old := p.old.pair.Cert; old != nil && (t.Algorithm == "" || p.Itself) {
 		return certs.AlgorithmOf(old.PublicKey)
