@@ -122,7 +122,10 @@ func (w *World) Boot() error {
 	w.File("/var/lib/kubelet/pki/kubelet-client-current.pem", "certificate and key", 0o600)
 	time.AfterFunc(3*time.Second, func() { w.Up.Store(true) })
 	time.AfterFunc(4*time.Second, func() {
-		_ = w.API.Set(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: w.NodeName}})
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: w.NodeName}}
+		if w.API.Get(context.Background(), node) != nil { // a kubelet that restarts keeps its Node
+			_ = w.API.Set(node)
+		}
 	})
 	return nil
 }

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
@@ -53,23 +51,12 @@ func promised(r *report.DryRun) []string {
 	return slices.Compact(list)
 }
 
-// keepFirstAControlPlane gives cp-1 its role again, which its simulated kubelet drops some seconds after init.
-func keepFirstAControlPlane(t *testing.T, w *apptest.JoinWorld) {
-	t.Helper()
-	time.Sleep(time.Minute)
-	role := map[string]string{config.ControlPlaneRole: ""}
-	if err := w.API.Set(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1", Labels: role}}); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // What a dry run lists is what the real run then does.
 func TestJoinDryRun(t *testing.T) {
 	for _, c := range ways() {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := apptest.NewJoinWorld(t)
-				keepFirstAControlPlane(t, w)
 				c.before(w)
 				dry, _ := dryJoin(t, w, c.in())
 				clear(w.Done)

@@ -77,10 +77,16 @@ func (t *Task) mayHaveEncrypted(ctx context.Context, now string) bool {
 	if !strings.Contains(now, "provider-config") && !strings.Contains(now, "--encrypt") && strings.Contains(now, "volumes:") {
 		return false // its flags are all there
 	}
-	running := t.runningFlags(ctx, roster.APIServer)
-	if len(running) > 0 || !t.Member {
-		return strings.Contains(now+strings.Join(running, " "), encryptionFlag)
+	if strings.Contains(now+strings.Join(t.runningFlags(ctx, roster.APIServer), " "), encryptionFlag) {
+		return true
 	}
+	// The other API servers do not speak for this one, which may have been the first to get a key.
+	own, _ := t.lastGoodCommand(ctx, roster.APIServer)
+	return len(own) == 0 && t.Member && t.hasEncryptedData(ctx)
+}
+
+// hasEncryptedData reports whether the file of this machine's etcd member has an encrypted value, or may have.
+func (t *Task) hasEncryptedData(ctx context.Context) bool {
 	db, err := t.Host.Open(ctx, path.Join(t.EtcdDataDir(ctx), "member/snap/db"))
 	if err != nil {
 		return false
