@@ -69,16 +69,24 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t step.Task) bool {
 			return slices.ContainsFunc(wave, func(done step.Task) bool { return done.Host == t.Host })
 		})
-		guards := len(tasks) > 0 || len(next.Undo) > 0
-		rollsOn := len(x.later) > 0 && x.later[0].Pace == step.Rolling
-		isDue := (next.Role == spec.Worker || next.Canary) && guards || next.Host == prover && (guards || rollsOn)
-		if isDue && !x.untouched.hasAll(wave) {
+		if x.isCheckDue(next, prover, len(tasks) > 0) && !x.untouched.hasAll(wave) {
 			if err := x.checkWave(ctx, next, x.mustReturn(before, wave)); err != nil {
 				return x.undo(ctx, wave, err)
 			}
 		}
 	}
 	return nil
+}
+
+// isCheckDue reports whether pods are checked after the wave of a task. That is of use only while a failure can still
+// spare other hosts, or be taken back.
+func (x *executor) isCheckDue(t step.Task, prover string, moreWaves bool) bool {
+	canSave := moreWaves || len(t.Undo) > 0
+	if t.Host == prover {
+		nextStageRolls := len(x.later) > 0 && x.later[0].Pace == step.Rolling
+		return canSave || nextStageRolls
+	}
+	return canSave && (t.Role == spec.Worker || t.Canary)
 }
 
 // nextWave waits until the cluster can spare the hosts of the next tasks, and returns these with its status.
