@@ -29,40 +29,21 @@ func (r *Restarter) RestartKubelet(ctx context.Context, prepare func(context.Con
 	if err != nil {
 		return err
 	}
-	withEtcd := slices.Contains(components, etcdPod)
-	ctx, end, err := r.takeTurn(ctx, cl, withEtcd)
+	ctx, end, err := r.takeTurn(ctx, cl, slices.Contains(components, etcdPod))
 	if err != nil {
 		return err
 	}
 	defer end()
-	// A running kubelet would start the pods again.
+	// A pause would not do: a kubelet that came back early would end the API server undrained.
 	if err := r.Host.Services().Stop(ctx, config.KubeletUnit); err != nil {
 		return err
 	}
-	show, list, err := r.stopAll(ctx, cl, withEtcd)
-	defer show()
+	down, err := r.stopAll(ctx, cl, components)
+	defer down.show()
 	workflow.Report(ctx, "starting the kubelet")
 	err = errors.Join(err, r.Host.Services().Start(context.WithoutCancel(ctx), config.KubeletUnit))
 	if err != nil {
 		return err
 	}
-	return r.follow(ctx, cl, show, list...)
-}
-
-// stopAll ends all static pods, those first that need the others.
-func (r *Restarter) stopAll(ctx context.Context, cl *cluster, withEtcd bool) (show func(), list []*stopped, err error) {
-	show = func() {}
-	for _, c := range leading {
-		s, _, err := r.stopLeader(ctx, cl, c, nil)
-		if err != nil {
-			return show, nil, err
-		}
-		list = append(list, s)
-	}
-	if !withEtcd {
-		s, err := r.stop(ctx, cl, apiServer, nil)
-		return show, append([]*stopped{s}, list...), err
-	}
-	show, serving, err := r.stopServing(ctx, cl, nil)
-	return show, append(serving, list...), err
+	return r.follow(ctx, cl, down)
 }

@@ -48,11 +48,14 @@ type leaderTrial struct {
 	transitions int32
 	// crashed says that this node's component has ended during the last wait.
 	crashed bool
+	// failed is why the leaders of other nodes cannot be relied on.
+	failed error
 }
 
 // leadersToTry returns the components of these manifests whose leaders work, and so have to after the
 // change. It changes no manifest.
 func (r *Restarter) leadersToTry(ctx context.Context, cl *cluster, manifests map[string][]byte) (components []string, _ error) {
+	var trials, last []*leaderTrial
 	for _, component := range leading {
 		if manifests[component] == nil || cl.any() == nil {
 			continue
@@ -69,23 +72,26 @@ func (r *Restarter) leadersToTry(ctx context.Context, cl *cluster, manifests map
 		if r.runningID(ctx, component) == "" {
 			continue
 		}
-		err := t.awaitWork(ctx, vacancy)
-		if t.crashed || errors.Is(err, errIdle) { // the change may be what mends it
+		t.failed = t.awaitWork(ctx, vacancy)
+		if t.crashed || errors.Is(t.failed, errIdle) { // the change may be what mends it
 			continue
 		}
-		if err == nil && t.isLastOfItsKind(ctx) {
-			err = t.yield(ctx, cl)
+		if t.failed == nil && t.isLastOfItsKind(ctx) {
+			last = append(last, t)
 		}
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		if err != nil && !r.AllowOutage {
-			workflow.WarnAs(ctx, nodeinfo.WarnDisproved, "this node keeps its "+component)
-			return nil, faults.CodeFailed.Fault("the "+component+" of the other control planes fails as the leader", err).With(
-				faults.AnyControlPlane.Run("see why", "kubectl -n kube-system logs --previous --prefix --ignore-errors -l component="+component),
+		trials, components = append(trials, t), append(components, component)
+	}
+	r.yield(ctx, cl, last)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	for _, t := range trials {
+		if t.failed != nil && !r.AllowOutage {
+			workflow.WarnAs(ctx, nodeinfo.WarnDisproved, "this node keeps its "+t.component)
+			return nil, faults.CodeFailed.Fault("the "+t.component+" of the other control planes fails as the leader", t.failed).With(
+				faults.AnyControlPlane.Run("see why", "kubectl -n kube-system logs --previous --prefix --ignore-errors -l component="+t.component),
 				faults.Say("correct or take back their change; to try this node's all the same: "+r.AllowFlag))
 		}
-		components = append(components, component)
 	}
 	return components, nil
 }
@@ -111,21 +117,32 @@ func (t *leaderTrial) isLastOfItsKind(ctx context.Context) bool {
 	})
 }
 
-// yield restarts this node's component as it is, until another one leads and works. If no other one stands
+// yield restarts this node's components as they are, until others lead and work. If no other one stands
 // for election, that proves nothing against the change.
-func (t *leaderTrial) yield(ctx context.Context, cl *cluster) error {
-	for i := 0; i < mostYields && t.r.mayLead(ctx, t.api, t.component); i++ {
-		before := t.transitions
-		err := t.r.restartLeader(ctx, cl, t.component, nil)
-		if err == nil {
-			err = t.awaitWork(ctx, t.r.Timeouts.ControlPlane)
+func (r *Restarter) yield(ctx context.Context, cl *cluster, trials []*leaderTrial) {
+	for range mostYields {
+		trials = slices.DeleteFunc(trials, func(t *leaderTrial) bool { return t.failed != nil || !r.mayLead(ctx, t.api, t.component) })
+		var components []string
+		for _, t := range trials {
+			components = append(components, t.component)
 		}
-		if err != nil {
-			return err
+		err := r.cycle(ctx, cl, components, nil)
+		for _, t := range trials {
+			if t.failed = err; err == nil {
+				t.failed = t.awaitSuccessor(ctx)
+			}
 		}
-		if t.transitions > before+1 && t.r.mayLead(ctx, t.api, t.component) {
-			return errors.New("the new " + t.component + " exited after becoming leader")
-		}
+	}
+}
+
+// awaitSuccessor waits until a leader works again after this node's has ended.
+func (t *leaderTrial) awaitSuccessor(ctx context.Context) error {
+	before := t.transitions
+	if err := t.awaitWork(ctx, t.r.Timeouts.ControlPlane); err != nil {
+		return err
+	}
+	if t.transitions > before+1 && t.r.mayLead(ctx, t.api, t.component) {
+		return errors.New("the new " + t.component + " exited after becoming leader")
 	}
 	return nil
 }

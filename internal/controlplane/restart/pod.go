@@ -35,21 +35,17 @@ const (
 	// send connections to it again: hactl's check each second, and want two
 	// answers.
 	noticed = 3 * time.Second
-	// slowStart is a start of etcd that can make the API server give up and exit.
-	slowStart = 15 * time.Second
 )
 
 // stopped is a component that was stopped.
 type stopped struct {
 	name  string
 	old   []string // IDs of its containers
-	pods  []string // UIDs of its pods, if another manifest takes their place
+	pods  []string // UIDs of its pods
 	since time.Time
-	// replaced is set if another manifest has taken the place of the earlier one, and
-	// changed when the kubelet was restarted for that.
-	replaced bool
-	changed  time.Time
-	watch    *crashlog.Watch
+	led   bool // it may have held its Lease
+	// changed is when another manifest took the place of the earlier one, zero if none did.
+	changed time.Time
 }
 
 // containers returns the containers of a component of this node, the newest first.
@@ -57,76 +53,30 @@ func (r *Restarter) containers(ctx context.Context, component string) ([]cri.Con
 	return r.Runtime.Containers(ctx, cri.Filter{Namespace: metav1.NamespaceSystem, Pod: component + "-" + r.Name, Name: component})
 }
 
-// stop ends a component. The kubelet starts it again, from the manifest that change
-// writes if it is set.
-func (r *Restarter) stop(ctx context.Context, cl *cluster, component string, change func() error) (*stopped, error) {
+// stop ends a component. A kubelet that runs starts it again.
+func (r *Restarter) stop(ctx context.Context, cl *cluster, component string) (*stopped, error) {
 	workflow.Report(ctx, "restarting "+component)
 	list, err := r.containers(ctx, component)
 	if err != nil {
 		return nil, err
 	}
-	s := &stopped{name: component, since: r.now(), watch: crashlog.NewWatch(r.Runtime, component)}
+	pods, err := r.Pods(ctx, component)
+	if err != nil {
+		return nil, err
+	}
+	s := &stopped{name: component, since: r.now()}
 	for _, c := range list {
 		s.old = append(s.old, c.ID)
 	}
-	if change != nil {
-		pods, err := r.Pods(ctx, component)
-		if err != nil {
+	for _, p := range pods {
+		s.pods = append(s.pods, p.PodUID)
+	}
+	if component == apiServer && cl.api != nil {
+		if err := r.drain(ctx); err != nil {
 			return nil, err
 		}
-		for _, p := range pods {
-			s.pods = append(s.pods, p.PodUID)
-		}
 	}
-	if err := r.end(ctx, cl, s, change); err != nil {
-		return nil, err
-	}
-	return s, s.watch.Crashed(ctx) // from here on, exits count
-}
-
-func (r *Restarter) end(ctx context.Context, cl *cluster, s *stopped, change func() error) error {
-	if s.name == apiServer && cl.api != nil {
-		if err := r.drain(ctx); err != nil {
-			return err
-		}
-	}
-	if change != nil && cl.own == nil { // such a kubelet may not end the earlier pod
-		err := r.ReplaceOffline(ctx, s.name, true, change)
-		s.changed = r.now()
-		return err
-	}
-	if change == nil {
-		return r.Recreate(ctx, s.name, grace)
-	}
-	if err := change(); err != nil {
-		return err
-	}
-	pods, err := r.Pods(ctx, s.name)
-	if err != nil {
-		return err
-	}
-	// The kubelet may have started the next pod already.
-	pods = slices.DeleteFunc(pods, func(p cri.Sandbox) bool { return !slices.Contains(s.pods, p.PodUID) })
-	s.replaced = true
-	return r.End(ctx, grace, pods...)
-}
-
-// startChanged makes the kubelet start the successors of components whose manifests have
-// changed. Without a restart, it lets them wait for 10 to 15 s (kubernetes v1.37,
-// pkg/kubelet/pod_workers.go, completeWork). It restarts once for all of them: one that
-// restarts while it starts a container leaves a cgroup behind, and each of those delays
-// its next starts by 3 s (cadvisor v0.56, container/containerd/handler.go).
-func (r *Restarter) startChanged(ctx context.Context, list ...*stopped) error {
-	if !slices.ContainsFunc(list, func(s *stopped) bool { return s.replaced }) {
-		return nil
-	}
-	err := r.Host.Services().Restart(ctx, config.KubeletUnit)
-	for _, s := range list {
-		if s.replaced {
-			s.changed = r.now()
-		}
-	}
-	return err
+	return s, r.Recreate(ctx, component, grace)
 }
 
 // started waits until the successor of a stopped component works: its container is
@@ -137,6 +87,10 @@ func (r *Restarter) started(ctx context.Context, cl *cluster, s *stopped) error 
 		return err
 	}
 	t := &trial{stopped: s, r: r, image: pod.Spec.Containers[0].Image, pod: pod, own: r.API(staticpods.ServerURL(ctx, r.Host))}
+	t.watch = crashlog.NewWatch(r.Runtime, s.name)
+	if err := t.watch.Crashed(ctx); err != nil { // from here on, exits count
+		return err
+	}
 	if s.name == apiServer && cl.api != nil {
 		t.steady = noticed
 	}
@@ -159,6 +113,7 @@ type trial struct {
 	image  string
 	pod    *corev1.Pod
 	own    kube.API
+	watch  *crashlog.Watch
 	steady time.Duration // how long it has to answer
 
 	running string // the container that answered last time
@@ -181,7 +136,7 @@ func (t *trial) check(ctx context.Context) (bool, string, error) {
 	if err != nil {
 		return false, err.Error(), nil
 	}
-	if len(list) == 0 || slices.Contains(t.old, list[0].ID) || slices.Contains(t.pods, list[0].PodUID) && !t.follows(list[0]) {
+	if len(list) == 0 || t.isEarlier(list[0]) {
 		return false, t.r.whyNone(ctx, t.stopped, t.image), nil
 	}
 	c := list[0]
@@ -244,10 +199,10 @@ func notReady(err error, all []string) error {
 	return unready{err, textfile.Foreign(strings.Join(failing, ", ")), textfile.Foreign(strings.Join(all, ", "))}
 }
 
-// follows reports whether a container was made from the new manifest although its pod has
-// the UID of the earlier one: then they differ only in what the kubelet does not hash.
-func (s *stopped) follows(c cri.Container) bool {
-	return !s.changed.IsZero() && c.CreatedAt.After(s.changed)
+// isEarlier reports whether a container is not a successor. One that was made after the change is, even if its pod has
+// the UID of the earlier one: then the manifests differ only in what the kubelet does not hash.
+func (s *stopped) isEarlier(c cri.Container) bool {
+	return slices.Contains(s.old, c.ID) || slices.Contains(s.pods, c.PodUID) && c.CreatedAt.Before(s.changed)
 }
 
 // answers returns nil if a component works. The API server is asked as an

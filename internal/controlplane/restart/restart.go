@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hactl/hactl/config"
@@ -17,12 +16,9 @@ import (
 	"github.com/hactl/hactl/internal/etcd/etcdmember"
 	"github.com/hactl/hactl/internal/etcd/membership"
 	"github.com/hactl/hactl/internal/faults"
-	"github.com/hactl/hactl/internal/machine/crashlog"
 	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/port/kube"
-	"github.com/hactl/hactl/internal/port/wait"
-	"github.com/hactl/hactl/internal/workflow"
 )
 
 // Restarter restarts static pods of this node. All fields but Now, Metrics and Endpoint are required.
@@ -65,7 +61,7 @@ const (
 	scheduler  = "kube-scheduler"
 )
 
-// The components in the order in which they are replaced.
+// The components that clients use, and those that work on one node at a time.
 var (
 	serving = []string{etcdPod, apiServer}
 	leading = []string{scheduler, controller}
@@ -105,31 +101,6 @@ func (r *Restarter) Check(ctx context.Context, components ...string) error {
 	return err
 }
 
-// replace restarts components, and replaces their manifests by the changes meanwhile.
-func (r *Restarter) replace(ctx context.Context, components []string, changes map[string]func() error) error {
-	cl, err := r.prepare(ctx, components)
-	if err != nil {
-		return err
-	}
-	// Controller-manager and scheduler come first: their successors are then
-	// followers, which can wait for the API server. One that leads would exit
-	// without it, and nobody would do its work until its Lease ends. They take turns,
-	// because two that start at the same time leave a small machine no time for
-	// requests.
-	for _, c := range leading {
-		if !slices.Contains(components, c) && (!serves(components) || cl.api == nil || !r.mayLead(ctx, cl.api, c)) {
-			continue
-		}
-		if err := r.restartLeader(ctx, cl, c, changes[c]); err != nil {
-			return err
-		}
-	}
-	if !serves(components) {
-		return nil
-	}
-	return r.restartServing(ctx, cl, slices.Contains(components, etcdPod), changes)
-}
-
 // serves reports whether clients notice when the components are down.
 func serves(components []string) bool {
 	return slices.Contains(components, etcdPod) || slices.Contains(components, apiServer)
@@ -164,25 +135,6 @@ func (r *Restarter) kubeletRuns(ctx context.Context) error {
 		"find out why: journalctl -xeu kubelet", "start it, and run the same command again: systemctl start kubelet")
 }
 
-// restartServing restarts the API server and, if withEtcd is set, the member of etcd
-// while the API server is down. The node holds the turn until both work.
-func (r *Restarter) restartServing(ctx context.Context, cl *cluster, withEtcd bool, changes map[string]func() error) error {
-	ctx, end, err := r.takeTurn(ctx, cl, withEtcd)
-	if err != nil {
-		return err
-	}
-	defer end()
-	if !withEtcd {
-		return r.cycle(ctx, cl, apiServer, changes[apiServer])
-	}
-	show, stopped, err := r.stopServing(ctx, cl, changes)
-	defer show()
-	if err != nil {
-		return err
-	}
-	return r.follow(ctx, cl, show, stopped...)
-}
-
 // takeTurn waits until no other node changes its part of the control plane, and checks
 // again that this one may stop. It then moves kube-vip's address away. Held ends if the turn is lost.
 func (r *Restarter) takeTurn(ctx context.Context, cl *cluster, withEtcd bool) (held context.Context, end func(), err error) {
@@ -209,119 +161,11 @@ func (r *Restarter) takeTurn(ctx context.Context, cl *cluster, withEtcd bool) (h
 	}, nil
 }
 
-// stopServing ends the API server and then the member of etcd. Nobody can connect to the
-// API server until show is called, which must be done.
-func (r *Restarter) stopServing(ctx context.Context, cl *cluster, changes map[string]func() error) (show func(), list []*stopped, err error) {
-	show = func() {}
-	server, err := r.stop(ctx, cl, apiServer, changes[apiServer])
-	if err != nil {
-		return show, nil, err
-	}
-	// Without the API server, nobody writes to the member that gives up the
-	// leadership.
-	if err := r.moveLeader(ctx); err != nil {
-		workflow.Report(ctx, "etcd elects a new leader: "+err.Error())
-	}
-	show = sync.OnceFunc(r.hide(ctx))
-	member, err := r.stop(ctx, cl, etcdPod, changes[etcdPod])
-	return show, []*stopped{member, server}, err
-}
-
-// follow waits until the successors of stopped components work. The first is etcd's; after
-// that, show lets clients reach the API server again.
-func (r *Restarter) follow(ctx context.Context, cl *cluster, show func(), list ...*stopped) error {
-	if err := r.startChanged(ctx, list...); err != nil {
-		return err
-	}
-	began := r.now()
-	for _, s := range list {
-		if r.now().Sub(began) > slowStart { // it may have exited only because it had to wait
-			s.watch = crashlog.NewWatch(r.Runtime, s.name)
-		}
-		if err := r.started(ctx, cl, s); err != nil {
-			return err
-		}
-		show()
-	}
-	return nil
-}
-
-// cycle stops a component and waits until its successor works.
-func (r *Restarter) cycle(ctx context.Context, cl *cluster, component string, change func() error) error {
-	s, err := r.stop(ctx, cl, component, change)
-	if err != nil {
-		return err
-	}
-	return r.follow(ctx, cl, func() {}, s)
-}
-
 func (r *Restarter) turn(cl *cluster) membership.Turn {
 	return membership.Turn{
 		API: &others{cl.api, r}, Name: r.Name, Now: r.Now, What: "this node may restart its part of the control plane",
 		Limit: 2*r.Timeouts.ControlPlane + 2*r.Timeouts.Etcd, Again: "then run the same command again",
 	}
-}
-
-// restartLeader restarts a component that works on one node at a time, and gives its
-// Lease to another node if it has it.
-func (r *Restarter) restartLeader(ctx context.Context, cl *cluster, component string, change func() error) error {
-	s, led, err := r.stopLeader(ctx, cl, component, change)
-	if err != nil {
-		return err
-	}
-	if err := r.follow(ctx, cl, func() {}, s); err != nil || !led {
-		return err
-	}
-	_ = wait.For(ctx, workLimit, wait.Condition{
-		What: "the next leader of " + component + " works",
-		Check: func(ctx context.Context) (bool, string, error) {
-			l := leaseOf(ctx, cl.any(), component)
-			return l != nil && holderOf(l) != "" && l.Spec.AcquireTime.Before(l.Spec.RenewTime), "", nil
-		},
-	})
-	return ctx.Err()
-}
-
-// stopLeader ends a component, and reports whether it gave its Lease away.
-func (r *Restarter) stopLeader(ctx context.Context, cl *cluster, component string, change func() error) (s *stopped, led bool, err error) {
-	api, held, certain := cl.any(), "", false
-	if api != nil {
-		held, certain = r.leads(ctx, api, component)
-	}
-	s, err = r.stop(ctx, cl, component, change)
-	if err == nil && held != "" && certain { // otherwise the Lease ends by itself
-		r.handOver(ctx, api, component, held)
-	}
-	return s, held != "", err
-}
-
-const (
-	// handOverLimit bounds the release of a Lease, which ends by itself after 15 s.
-	handOverLimit = wait.Prompt
-	// workLimit is how long the next leader may take until it renews its Lease, which it
-	// does every 2 s. Until then it is busy with its start, and so is the cluster.
-	workLimit = 10 * time.Second
-)
-
-// handOver releases the Lease of a component if the process that has ended still
-// holds it, as client-go does with ReleaseOnCancel (client-go v0.37,
-// tools/leaderelection).
-func (r *Restarter) handOver(ctx context.Context, api kube.API, component, held string) {
-	_ = wait.For(ctx, handOverLimit, wait.Condition{
-		What: "another " + component + " may take over",
-		Check: func(ctx context.Context) (bool, string, error) {
-			l := leaseOf(ctx, api, component)
-			if l == nil {
-				return false, "the API does not answer", nil
-			}
-			if holderOf(l) != held {
-				return true, "", nil
-			}
-			release(l, r.now())
-			err := api.Update(ctx, l)
-			return err == nil, fmt.Sprint(err), nil
-		},
-	})
 }
 
 func (r *Restarter) now() time.Time {

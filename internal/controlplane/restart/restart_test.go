@@ -120,7 +120,11 @@ func (n *node) start(name string, attempt int) {
 	if strings.HasSuffix(pod.Spec.Containers[0].Image, ":broken") {
 		c.State, c.ExitCode = cri.Exited, 1
 		if attempt < 5 {
-			time.AfterFunc(time.Second, func() { n.start(name, attempt+1) })
+			time.AfterFunc(time.Second, func() {
+				if list, _ := n.runtime.Containers(context.Background(), cri.Filter{Name: name}); len(list) > 0 && list[0].ID == id {
+					n.start(name, attempt+1) // unless its pod was removed
+				}
+			})
 		}
 	}
 	n.runtime.SetSandbox(cri.Sandbox{ID: "pod-" + name, Namespace: "kube-system", Pod: name + "-cp-1", PodUID: uid, Ready: true})
@@ -270,14 +274,15 @@ func TestRestart(t *testing.T) {
 		says       string
 		want       []string // events
 	}{
-		"All": {reason: "followers first, then the API server, and etcd while that is down", components: all, want: []string{
-			"kube-scheduler ends", "kube-controller-manager ends", "kube-apiserver ends in the turn of cp-1", "etcd: MoveLeader", "etcd ends in the turn of cp-1",
+		"All": {reason: "leaders first, then the API server, and etcd while that is down", components: all, want: []string{
+			"kube-scheduler ends in the turn of cp-1", "kube-controller-manager ends in the turn of cp-1",
+			"kube-apiserver ends in the turn of cp-1", "etcd: MoveLeader", "etcd ends in the turn of cp-1",
 		}},
 		"Server": {reason: "etcd goes on", components: []string{"kube-apiserver"}, want: []string{"kube-apiserver ends in the turn of cp-1"}},
 		"Leader": {
 			reason: "without its API server, the leader would exit, and nobody would follow it for 15 s", components: []string{"kube-apiserver"},
 			set:  func(n *node, _ *restart.Restarter) { n.lease("kube-scheduler", "cp-1.lab_1") },
-			want: []string{"kube-scheduler ends", "kube-apiserver ends in the turn of cp-1"},
+			want: []string{"kube-scheduler ends in the turn of cp-1", "kube-apiserver ends in the turn of cp-1"},
 		},
 		"DeadMember": {
 			reason: "no further member may fail", components: all, set: func(n *node, _ *restart.Restarter) { n.check(n.etcd.Kill("cp-3")) },
@@ -571,7 +576,7 @@ func TestSwapBackAlone(t *testing.T) {
 			case a != cri.Remove:
 			case strings.HasPrefix(s.Pod, "kube-apiserver"):
 				servers++
-			default:
+			case servers > 0:
 				n.mu.Lock()
 				n.dead = []string{url(2), url(3), ""}
 				n.mu.Unlock()

@@ -2,11 +2,12 @@ package restart
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/etcd/etcdservice"
 	"github.com/hactl/hactl/internal/node/nodefiles"
-	"github.com/hactl/hactl/internal/workflow"
+	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -25,18 +26,9 @@ func (r *Restarter) Shutdown(ctx context.Context) error {
 	if err := r.Host.Services().Stop(ctx, config.KubeletUnit); err != nil {
 		return err
 	}
-	for _, c := range leading {
-		if _, _, err := r.stopLeader(ctx, cl, c, nil); err != nil {
-			return err
-		}
-	}
-	if _, err := r.stop(ctx, cl, apiServer, nil); err != nil || !withEtcd {
-		return err
-	}
-	if err := r.moveLeader(ctx); err != nil {
-		workflow.Report(ctx, "etcd elects a new leader: "+err.Error())
-	}
-	_, err = r.stop(ctx, cl, etcdPod, nil)
+	components := slices.DeleteFunc(staticpods.Components(), func(c string) bool { return c == etcdPod && !withEtcd })
+	down, err := r.stopAll(ctx, cl, components)
+	down.show()
 	return err
 }
 

@@ -34,10 +34,16 @@ import (
 // pods work. If one does not, all earlier manifests are put back, and the error is that
 // of the new pod. A Swap that was interrupted is continued by the same call.
 //
-// The API server comes before the components that use it, which must not be newer
+// The API server's manifest comes before those of the components that use it, which must not be newer
 // (kubernetes.io, version skew policy).
 func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error {
-	cl, err := r.prepare(ctx, slices.Collect(maps.Keys(manifests)))
+	components := slices.Sorted(maps.Keys(manifests))
+	if slices.ContainsFunc(components, func(c string) bool { return Interrupted(ctx, r.Host, c) }) {
+		if err := r.startKubelet(ctx); err != nil {
+			return err
+		}
+	}
+	cl, err := r.prepare(ctx, components)
 	if err != nil {
 		return err
 	}
@@ -60,7 +66,7 @@ func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error
 			worked[component] = previous.Worked
 		}
 	}
-	failed := r.write(ctx, manifests, func(c string) bool { return before[c] != nil }, serving, leading)
+	failed := r.write(ctx, manifests, func(c string) bool { return before[c] != nil }, cl.rounds(serving, leading))
 	var proven fingerprint
 	if failed == nil && before[apiServer] != nil {
 		proven, failed = r.lasts(ctx)
@@ -176,7 +182,7 @@ func (r *Restarter) Recover(ctx context.Context) error {
 		}
 	}
 	if len(before) > 0 || r.kubeletRuns(ctx) != nil {
-		// It may have been stopped, or about to be restarted: see startChanged.
+		// It may have been stopped, or about to be restarted: see cycle.
 		if err := r.Host.Services().Restart(ctx, config.KubeletUnit); err != nil {
 			return err
 		}
@@ -287,29 +293,28 @@ func samePod(a, b []byte) (bool, error) {
 	return equality.Semantic.DeepEqual(pods[0], pods[1]), err
 }
 
-// write replaces the manifests of the components for which change returns true, one
-// group after the other.
-func (r *Restarter) write(ctx context.Context, manifests map[string][]byte, change func(component string) bool, groups ...[]string) error {
-	for _, group := range groups {
-		changes := map[string]func() error{}
-		for _, c := range group {
-			if !change(c) {
-				continue
-			}
-			file := staticpod.Path(config.ManifestsDir, c)
-			now, err := r.Host.ReadFile(ctx, file)
+// write replaces the manifests of the components for which change returns true, one round after the other.
+func (r *Restarter) write(ctx context.Context, manifests map[string][]byte, change func(component string) bool, rounds [][]string) error {
+	for _, round := range rounds {
+		components := slices.DeleteFunc(slices.Clone(round), func(c string) bool { return !change(c) })
+		if len(components) == 0 {
+			continue
+		}
+		different := map[string][]byte{} // the others only have to restart
+		for _, c := range components {
+			now, err := r.Host.ReadFile(ctx, staticpod.Path(config.ManifestsDir, c))
 			if err != nil {
 				return err
 			}
-			changes[c] = nil // it only has to restart
 			if same, err := samePod(now, manifests[c]); err != nil || !same {
-				changes[c] = func() error { return r.Host.WriteFile(ctx, file, manifests[c], 0o600) }
+				different[c] = manifests[c]
 			}
 		}
-		if len(changes) == 0 {
-			continue
+		cl, err := r.prepare(ctx, components)
+		if err == nil {
+			err = r.cycle(ctx, cl, components, different)
 		}
-		if err := r.replace(ctx, slices.Sorted(maps.Keys(changes)), changes); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -338,11 +343,14 @@ func (r *Restarter) putBack(ctx context.Context, before map[string][]byte) error
 	}
 	slices.Sort(changed)
 	workflow.Report(ctx, "putting back the earlier manifests: "+strings.Join(changed, ", "))
-	again := *r
-	again.AllowOutage = r.AllowOutage || !r.works(ctx, apiServer) // it is one already
+	// The leaders go back even if an API server that works may not stop.
+	again, rounds := *r, [][]string{leading, serving}
+	if !r.works(ctx, apiServer) { // it is an outage already
+		again.AllowOutage, rounds = true, [][]string{slices.Concat(leading, serving)}
+	}
 	err := r.startKubelet(ctx)
 	if err == nil {
-		err = again.write(ctx, before, func(c string) bool { return slices.Contains(changed, c) }, leading, serving)
+		err = again.write(ctx, before, func(c string) bool { return slices.Contains(changed, c) }, rounds)
 	}
 	if err == nil {
 		workflow.WarnAs(ctx, nodeinfo.WarnDisproved, "the earlier manifests are back, and work: "+strings.Join(changed, ", "))

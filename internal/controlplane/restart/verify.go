@@ -43,8 +43,15 @@ func (r *Restarter) PassingProbes(ctx context.Context, components []string) []st
 // RestartProving is Restart, and returns a *faults.Fault unless the components in mustPass pass the kubelet's probes
 // afterwards.
 func (r *Restarter) RestartProving(ctx context.Context, components, mustPass []string) error {
-	if err := r.replace(ctx, components, nil); err != nil {
+	cl, err := r.prepare(ctx, components)
+	if err != nil {
 		return err
+	}
+	for _, round := range cl.rounds(leading, serving) {
+		round = slices.DeleteFunc(slices.Clone(round), func(c string) bool { return !slices.Contains(components, c) })
+		if err := r.cycle(ctx, cl, round, nil); err != nil {
+			return err
+		}
 	}
 	worked := map[string]state.Worked{}
 	for _, c := range staticpods.Components() {

@@ -12,6 +12,7 @@ type ServiceAction string
 const (
 	StartService   ServiceAction = "start"
 	StopService    ServiceAction = "stop"
+	PauseService   ServiceAction = "pause"
 	RestartService ServiceAction = "restart"
 	EnableService  ServiceAction = "enable"
 	ReloadService  ServiceAction = "reload unit"
@@ -24,7 +25,7 @@ func (s ServiceStatus) Check(name string, a ServiceAction) error {
 	switch {
 	case !s.Exists:
 		return &UnitError{Unit: name}
-	case a == ReloadService && !s.Active:
+	case (a == ReloadService || a == PauseService) && !s.Active:
 		return &JobError{Unit: name, Action: a, Result: "not running"}
 	}
 	return nil
@@ -41,6 +42,8 @@ func (s ServiceStatus) After(a ServiceAction) ServiceStatus {
 		s.Started = time.Now()
 	case StopService:
 		s.Active, s.Failed, s.Detail = false, false, "inactive/dead"
+	case PauseService:
+		s.Active, s.Failed, s.Detail = false, true, "activating/auto-restart"
 	case EnableService:
 		s.Enabled = true
 	}
@@ -59,6 +62,11 @@ func (act Actions) Start(ctx context.Context, unit string) error {
 // Stop implements Services.
 func (act Actions) Stop(ctx context.Context, unit string) error {
 	return act(ctx, unit, StopService)
+}
+
+// Pause implements Services.
+func (act Actions) Pause(ctx context.Context, unit string) error {
+	return act(ctx, unit, PauseService)
 }
 
 // Restart implements Services.

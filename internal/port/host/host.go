@@ -168,6 +168,9 @@ type Services interface {
 	// started.
 	Start(ctx context.Context, unit string) error
 	Stop(ctx context.Context, unit string) error
+	// Pause tells the running unit's process to end, and does not wait for that. Unlike after Stop, the service
+	// manager starts it again by itself, if and when the unit says so. A unit that is not running gives a *JobError.
+	Pause(ctx context.Context, unit string) error
 	// Restart also starts a unit that is not running.
 	Restart(ctx context.Context, unit string) error
 	Enable(ctx context.Context, unit string) error // includes a Reload, unless the unit is enabled already

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/dbus"
@@ -153,6 +154,11 @@ func (s *systemd) act(ctx context.Context, name string, a ServiceAction) error {
 			return fail(ctx, conn, err)
 		}
 		return s.Reload(ctx) // as systemctl enable does; UnitFileState is cached
+	case PauseService:
+		if err := conn.KillUnitWithTarget(ctx, name, dbus.Main, int32(syscall.SIGTERM)); err != nil {
+			return fail(ctx, conn, err)
+		}
+		return nil
 	case StopService:
 		begin = conn.StopUnitContext
 	case RestartService:
