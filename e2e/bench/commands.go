@@ -26,6 +26,7 @@ const clusterFile = "/root/cluster.yaml"
 type operated struct {
 	Tool    tool
 	Build   string
+	Hosts   int
 	Timings map[string]timing // by the name of the operation
 	Others  float64           // share of the processors that was used outside of the lab, 0 to 1
 }
@@ -35,6 +36,9 @@ type timing struct {
 	Seconds float64
 	Used    float64 // CPU time of the whole lab meanwhile, in seconds
 	Peak    int64   // memory on the operator's machine, in bytes
+	// Step is the longest one on a host, which is a node command unless the run only waits.
+	Step        string
+	StepSeconds float64
 }
 
 // An operation is a cluster command, with what leads to it.
@@ -48,9 +52,11 @@ type operation struct {
 	repeats int
 }
 
+var creation = operation{name: "the README's `apply`, from bare machines", command: "apply --yes"}
+
 // operations follow each other on one cluster. They have the addresses of the README.
 var operations = []operation{
-	{name: "the README's `apply`, from bare machines", command: "apply --yes"},
+	creation,
 	{name: "`status`", command: "status", repeats: 4},
 	{name: "an `apply` with nothing to do", command: "apply --yes", repeats: 4},
 	{name: "a new worker", command: "apply --yes", edit: "/^hosts:/a - {name: worker-2, address: 10.0.0.22}"},
@@ -74,7 +80,7 @@ func measureCommands(ctx context.Context, o options, r *record) error {
 				continue
 			}
 			err := withLab(ctx, nodes.Options{Bare: true, ControlPlanes: 3, Workers: 2}, func(lab *nodes.Lab) error {
-				run, err := o.operate(ctx, lab, by, programs[by])
+				run, err := o.operate(ctx, lab, routine{by: by, program: programs[by], workers: 1, operations: operations, files: string(by)})
 				list = append(list, run)
 				return err
 			})
@@ -87,24 +93,36 @@ func measureCommands(ctx context.Context, o options, r *record) error {
 	return nil
 }
 
-// operate runs all operations on bare machines, from an operator's machine that alone has the program.
-func (o options) operate(ctx context.Context, lab *nodes.Lab, by tool, program string) (operated, error) {
-	run := operated{Tool: by, Timings: map[string]timing{}}
-	if err := describeCluster(ctx, lab, program); err != nil {
+// A routine is a list of operations that one hactl runs on a new cluster.
+type routine struct {
+	by         tool
+	program    string
+	workers    int
+	operations []operation
+	files      string // a part of the names of the files with its output
+}
+
+// operate runs a routine on bare machines, from an operator's machine that alone has the program.
+func (o options) operate(ctx context.Context, lab *nodes.Lab, s routine) (operated, error) {
+	run := operated{Tool: s.by, Hosts: 3 + s.workers, Timings: map[string]timing{}}
+	if err := describeCluster(ctx, lab, s.program, s.workers); err != nil {
 		return run, err
 	}
 	machine, err := startLoad(lab)
 	if err != nil {
 		return run, err
 	}
-	for i, op := range operations {
+	for i, op := range s.operations {
 		m, err := op.median(ctx, lab)
-		events := filepath.Join(filepath.Dir(o.raw), fmt.Sprintf("bench-%s-%d.json", by, i+1))
+		events := filepath.Join(filepath.Dir(o.raw), fmt.Sprintf("bench-%s-%d.json", s.files, i+1))
 		if err := errors.Join(err, writeJSON(events, m)); err != nil {
 			return run, fmt.Errorf("%s: %w; its output is in %s", op.name, err, events)
 		}
-		run.Timings[op.name] = timing{Seconds: m.Ended.Sub(m.Began).Seconds(), Used: m.Used, Peak: m.Peak}
-		o.say("  %s, %s: %.1f s, and %.1f s of CPU time", by, op.name, run.Timings[op.name].Seconds, m.Used)
+		step := longestStep(m.Stdout)
+		run.Timings[op.name] = timing{
+			Seconds: m.Ended.Sub(m.Began).Seconds(), Used: m.Used, Peak: m.Peak, Step: step.Step, StepSeconds: step.Seconds,
+		}
+		o.say("  %s, %s: %.1f s, and %.1f s of CPU time", s.by, op.name, run.Timings[op.name].Seconds, m.Used)
 	}
 	version, versionErr := lab.Node(laptop.Name).Run(ctx, "hactl", "version", "-o", "short")
 	run.Build = strings.TrimSpace(string(version.Stdout))
@@ -113,8 +131,12 @@ func (o options) operate(ctx context.Context, lab *nodes.Lab, by tool, program s
 }
 
 // describeCluster boots the operator's machine, and writes the README's file there.
-func describeCluster(ctx context.Context, lab *nodes.Lab, program string) error {
-	const describe = "hactl cluster new cp-1=10.0.0.11 cp-2=10.0.0.12 cp-3=10.0.0.13 worker-1=10.0.0.21 --virtual-ip 10.0.0.100/24"
+func describeCluster(ctx context.Context, lab *nodes.Lab, program string, workers int) error {
+	describe := "hactl cluster new --virtual-ip 10.0.0.100/24 cp-1=10.0.0.11 cp-2=10.0.0.12 cp-3=10.0.0.13"
+	for i := range workers {
+		name := fmt.Sprint("worker-", i+1)
+		describe += " " + name + "=" + lab.Node(name).Address().String()
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -162,7 +184,8 @@ func (op operation) measure(ctx context.Context, lab *nodes.Lab) (meter.Result, 
 		return meter.Result{}, err
 	}
 	time.Sleep(breather)
-	m, err := measureInLab(ctx, lab, operator, strings.Fields("hactl cluster "+op.command+" -o json --config "+clusterFile))
+	command := "env HACTL_CLUSTER_FILE=" + clusterFile + " hactl cluster " + laptop.Localize(lab, op.command) + " -o json"
+	m, err := measureInLab(ctx, lab, operator, strings.Fields(command))
 	if err == nil && m.Code != 0 {
 		err = fmt.Errorf("exit code %d", m.Code)
 	}

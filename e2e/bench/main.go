@@ -38,6 +38,7 @@ type options struct {
 	pairs, otherPairs, warmUp int
 	upgrades, operations      int
 	balancers, machines       string
+	sizes                     string
 	hactl, baseline           string
 	only, from                string
 	raw, report               string
@@ -58,6 +59,7 @@ func main() {
 	flag.IntVar(&o.operations, "commands", 3, "number of runs of the cluster commands, by hactl and by the baseline")
 	flag.StringVar(&o.balancers, "balancers", "", "load balancers to measure with, of "+names(balancers)+"; default: all")
 	flag.StringVar(&o.machines, "machines", "", "speeds of the machine to measure, of "+names(speeds)+"; the second one only with the first load balancer; default: all")
+	flag.StringVar(&o.sizes, "hosts", "", "numbers of hosts to time the other cluster commands on, of "+names(sizes)+"; default: all")
 	flag.StringVar(&o.hactl, "hactl", "bin/hactl", "the hactl to measure")
 	flag.StringVar(&o.baseline, "baseline", "", "an earlier hactl to measure beside each pair; the report shows the name of its file")
 	flag.StringVar(&o.only, "only", "", "parts to measure, of "+names(parts)+"; default: all, or none with --from")
@@ -93,7 +95,7 @@ func (p part) String() string { return p.name }
 
 var parts = []part{
 	{"clusters", measureClusters}, {"sqlite", measureDatastores}, {"agent", measureAgent}, {"upgrades", measureUpgrades},
-	{"commands", measureCommands},
+	{"commands", measureCommands}, {"upkeep", measureUpkeep},
 }
 
 func run(ctx context.Context, o options) (err error) {

@@ -16,6 +16,7 @@ import (
 // event has the needed fields of a line of hactl's JSON.
 type event struct {
 	Type, Phase, Kind, Reason string
+	Step                      string
 	Time                      time.Time
 	Seconds                   float64
 	Result                    struct {

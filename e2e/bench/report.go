@@ -26,6 +26,7 @@ func report(r record) string {
 	}
 	r.writeUpgrades(&b)
 	r.writeCommands(&b)
+	r.writeUpkeep(&b)
 	r.writeDatastores(&b)
 	r.writeWays(&b)
 	return b.String()

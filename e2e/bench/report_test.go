@@ -65,6 +65,14 @@ func exampleRecord() record {
 	for _, noise := range []float64{1, 1.2} {
 		r.Commands = append(r.Commands, exampleCommands(hactl, "v0.2.0", 0.6*noise*noise), exampleCommands(baseline, "v0.0.9", noise))
 	}
+	for _, hosts := range sizes {
+		run := operated{Build: "v0.2.0", Hosts: int(hosts), Timings: map[string]timing{}}
+		for _, op := range upkeep {
+			run.Timings[op.name] = timing{Seconds: float64(hosts)}
+		}
+		run.Timings["`reset`"] = timing{Seconds: 9, Step: "reset", StepSeconds: 7}
+		r.Upkeep = append(r.Upkeep, run)
+	}
 	return r
 }
 
