@@ -6,6 +6,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/internal/addons/netpolicy"
 	"github.com/hactl/hactl/internal/faults"
 )
@@ -35,8 +36,8 @@ func TestNewClusterEnforcesPolicies(t *testing.T) {
 
 func TestControllerThatCannotBePulledStopsACreation(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.failOn("cp-1", "config images pull --image=docker.io/cloudnativelabs/", faults.CodePreflight.Fault("no such image", nil))
-		s.apply().exits(faults.CodePreflight, "no such image").neverRan("hactl init")
+		s.Unpublished = []string{release.KubeRouter.Default()}
+		s.apply().exits(faults.CodePreflight, "kube-router", "cannot be pulled").neverRan("hactl init")
 		s.set("Hosts", "networkPolicies: false")
 		s.apply().exits(0)
 		s.hasPolicies(netpolicy.Off, "")

@@ -187,10 +187,12 @@ func (p *process) update() error {
 
 // pullImages fails for an image whose version is unpublished, unless it has a fallback.
 func (p *process) pullImages() error {
+	hasFallback := slices.ContainsFunc(p.argv, func(word string) bool { return strings.HasPrefix(word, "--fallback=") })
 	for _, word := range p.argv {
 		image, isImage := strings.CutPrefix(word, "--image=")
-		hasFallback := slices.ContainsFunc(p.argv, func(other string) bool { return strings.HasPrefix(other, "--fallback=") })
-		if isImage && !hasFallback && slices.Contains(p.Unpublished, image[strings.LastIndexByte(image, ':')+1:]) {
+		if isImage && hasFallback { // which is for the first image alone
+			hasFallback = false
+		} else if isImage && slices.Contains(p.Unpublished, image[strings.LastIndexByte(image, ':')+1:]) {
 			return faults.CodePreflight.Fault("the image "+image+" cannot be pulled", nil)
 		}
 	}

@@ -98,9 +98,9 @@ func (p *preparer) aheadOfCreation(h spec.Host, steps []step.Step) []step.Step {
 	return append(steps, pull.Reading(p.encoded(kubeadm.EncodeInit(c))))
 }
 
-// pullPodNetwork gives a new node the pod network's images. If its kubelet pulled them, a slow or refused pull would only show
-// as a node that is not Ready.
-func (p *preparer) pullPodNetwork(h spec.Host) (steps []step.Step) {
+// pullPodNetwork gives a new node the pod network's images, together. If its kubelet pulled them, a slow or refused pull
+// would only show as a node that is not Ready.
+func (p *preparer) pullPodNetwork(h spec.Host) []step.Step {
 	node := p.Spec.Registration(h)
 	isWaived := node.PullPolicy == corev1.PullNever || slices.ContainsFunc(node.IgnorePreflight, func(check string) bool {
 		return strings.EqualFold(check, "ImagePull") || strings.EqualFold(check, "all")
@@ -109,23 +109,24 @@ func (p *preparer) pullPodNetwork(h spec.Host) (steps []step.Step) {
 		p.noteUnbundledFlannel(h)
 		p.noteUnbundledController(h)
 	}
-	if !h.Role.IsNode() || p.Spec.FromBundle || isWaived {
+	parts := p.networkParts()
+	if !h.Role.IsNode() || p.Spec.FromBundle || isWaived || len(parts) == 0 {
 		return nil
 	}
-	for _, part := range p.networkParts() {
+	pull := hactl(h, "config", "images", "pull").does(step.PullsImages).Titled("pull the pod network")
+	for i, part := range parts {
 		running, _ := p.Now().PartOfNetwork(part)
 		version := p.Spec.Versions[part.Name()]
-		image := cmp.Or(running, podnetwork.ImageOf(part, p.cluster, version))
-		pull := hactl(h, "config", "images", "pull", "--image="+image).does(step.PullsImages).Titled("pull " + part.Name())
-		if fallback := part.Software.Fallback(); running == "" && version == "" && fallback != "" {
+		pull = pull.With("--image=" + cmp.Or(running, podnetwork.ImageOf(part, p.cluster, version)))
+		// The command takes a fallback for its first image, which is flannel's.
+		if fallback := part.Software.Fallback(); i == 0 && running == "" && version == "" && fallback != "" {
 			pull = pull.With("--fallback=" + podnetwork.ImageOf(part, p.cluster, fallback))
 		}
-		if node.CRISocket != "" {
-			pull = pull.With("--cri-socket", node.CRISocket)
-		}
-		steps = append(steps, pull)
 	}
-	return steps
+	if node.CRISocket != "" {
+		pull = pull.With("--cri-socket", node.CRISocket)
+	}
+	return []step.Step{pull}
 }
 
 // noteUnbundledFlannel warns of a new node whose bundle has another flannel than the cluster.

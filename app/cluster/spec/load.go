@@ -114,6 +114,8 @@ func (l *loader) takeDefaults() {
 		l.workers = *l.Documents.Join
 	}
 	l.workers.Default()
+	l.controlPlanes.Node.PullSerial = l.Documents.AsksForSerialPulls(kubeadm.KindInit)
+	l.workers.Node.PullSerial = l.Documents.AsksForSerialPulls(kubeadm.KindJoin)
 }
 
 func (l *loader) problem(path, fix, format string, args ...any) {
