@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/port/cri"
@@ -59,6 +61,29 @@ func TestANewEtcdThatWorksStaysWhenAnotherManifestCannotBeWritten(t *testing.T) 
 		time.Sleep(10 * time.Second) // for the kubelet
 		if got := n.runs("etcd"); hasWorked && got != "v2" {
 			t.Errorf("etcd v2 has worked, and was replaced by %s", got)
+		}
+	})
+}
+
+// A kubelet that does not reach its API server ends no pod, so it is not enough to write the earlier manifest.
+func TestAnUnreadyAPIServerGoesBackAlthoughALeaderWasBrokenBefore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		n.check(staticPod("kube-scheduler", "broken").Write(t.Context(), n.host, config.ManifestsDir))
+		n.check(n.restarter().Recreate(t.Context(), "kube-scheduler", 0))
+		time.Sleep(10 * time.Second)
+		n.api.HandleRaw("/readyz", func() ([]byte, error) {
+			if n.runs("kube-apiserver") == "v2" {
+				return []byte("[-]etcd-readiness failed: reason withheld\n"), apierrors.NewInternalError(errors.New("not ready"))
+			}
+			return []byte("ok"), nil
+		})
+		r := n.restarter()
+		r.AllowOutage = true // all simulated servers give the same answer
+		err := r.Swap(t.Context(), n.manifests("v2", "kube-apiserver", "kube-scheduler"))
+		time.Sleep(10 * time.Second) // for the kubelet
+		if got := n.runs("kube-apiserver"); err == nil || got != "v1" {
+			t.Errorf("the API server %s runs after: %v", got, err)
 		}
 	})
 }
