@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/node/staticpods"
 	"github.com/hactl/hactl/internal/port/cri"
 	"github.com/hactl/hactl/internal/port/host"
@@ -157,6 +158,27 @@ func TestASwapGoesOnWhileTheKubeletIsStillPaused(t *testing.T) {
 		n.check(n.restarter().Swap(t.Context(), n.manifests("v2", "kube-scheduler")))
 		if got := n.versions(); got != "v1 v1 v1 v2" {
 			t.Errorf("the manifests have %s", got)
+		}
+	})
+}
+
+// The other API server is ready, but takes nothing over while etcd lacks its quorum.
+func TestOneOfTwoEtcdMembersStartsWithoutTheLeaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		time.Sleep(time.Minute)
+		members, err := n.etcd.Members(t.Context())
+		n.check(err)
+		third := slices.IndexFunc(members, func(m etcd.Member) bool { return m.Name == "cp-3" })
+		n.check(n.etcd.Remove(t.Context(), members[third].ID))
+		n.dead = []string{url(3)}
+		n.noteKubelet()
+		r := n.restarter()
+		r.AllowOutage = true
+		n.check(r.Swap(t.Context(), n.manifests("v2", staticpods.Components()...)))
+		got := slices.DeleteFunc(n.events, func(e string) bool { return !strings.HasPrefix(e, "kubelet: restart") })
+		if diff := cmp.Diff([]string{"kubelet: restart with v2 v2 v1 v1", "kubelet: restart with v2 v2 v2 v2"}, got); diff != "" {
+			t.Errorf("-want +got\n%s", diff)
 		}
 	})
 }
