@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/phases/health/check"
 )
 
 func TestWaitForANodeAsksForFewStatuses(t *testing.T) {
@@ -77,6 +78,38 @@ func TestWaveIsCheckedUnlessAllOfItIsUntouched(t *testing.T) {
 			}}}
 			s.saw(cluster.Apply(s.Context(), in)).exits(0)
 			equal(s, "the checks between the first and the last", want, s.Checked[1:len(s.Checked)-1])
+		})
+	}
+}
+
+// No check follows the later control planes, so that after the first worker is also theirs.
+func TestSettingThatBreaksALaterControlPlaneIsTakenBackBeforeAnUpgrade(t *testing.T) {
+	for name, result := range map[string]string{"ChangedWorkers": `{}`, "UntouchedWorkers": `{"untouched":true}`} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, "stacked", func(s *site) {
+				s.addWorkers(2)
+				s.createAt("v1.37.0")
+				before, hasArrived := len(s.Config.Scheduler.ExtraArgs), false
+				s.After = func(change string) {
+					hasArrived = hasArrived || strings.HasPrefix(change, "cp-3: hactl node refresh")
+					for _, m := range s.Machines {
+						m.Breaks = ""
+						if hasArrived && len(s.Config.Scheduler.ExtraArgs) > before {
+							m.Breaks = check.DNS
+						}
+					}
+				}
+				s.set("ClusterConfiguration", `scheduler: {extraArgs: [{name: v, value: "9"}]}`)
+				in := s.input()
+				in.Access.Dialer = amendedDialer{in.Access.Dialer, amendment{"refresh", func(output string) string {
+					return strings.Replace(output, `"result":{}`, `"result":`+result, 1)
+				}}}
+				s.saw(cluster.Apply(s.Context(), in)).exits(1)
+				if len(s.Config.Scheduler.ExtraArgs) != before {
+					s.Error("the setting that breaks pods has stayed")
+				}
+				s.neverRan("hactl upgrade apply")
+			})
 		})
 	}
 }
