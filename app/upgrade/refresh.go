@@ -52,7 +52,7 @@ func (x *session) hasOnlyFollowed() bool {
 // updateServices gives the services the hactl that has just changed this node, so that no timer
 // of an older one acts on its files.
 func (x *session) updateServices(ctx context.Context) {
-	if err := x.m.UpdateServices(ctx, app.OnlyWarnings(x.notify)); err != nil {
+	if err := x.m.UpdateServices(ctx, x.notingWork(app.OnlyWarnings(x.notify))); err != nil {
 		x.notify(x.m.Warning("the services are not updated: " + err.Error() + "; run: hactl services update"))
 	}
 }

@@ -83,14 +83,18 @@ func recoverServer(ctx context.Context, m *app.Machine, in ReconfigureInput, out
 
 // run runs the phases that only names, or all of the list.
 func (x *session) run(ctx context.Context, list []workflow.Phase[configuring], s *configuring, only ...string) error {
-	show := app.Visible(list, x.notify)
-	notify := func(e workflow.Event) {
+	notify := x.notingWork(app.Visible(list, x.notify))
+	return workflow.Run(ctx, list, s, workflow.Options{Only: only, Notify: notify, Now: x.m.Now})
+}
+
+// notingWork passes events on, and adds the phases that have had something to do to x.worked.
+func (x *session) notingWork(show func(workflow.Event)) func(workflow.Event) {
+	return func(e workflow.Event) {
 		if e.Depth == 0 && e.Kind == workflow.Finished {
 			x.worked = append(x.worked, e.Phase)
 		}
 		show(e)
 	}
-	return workflow.Run(ctx, list, s, workflow.Options{Only: only, Notify: notify, Now: x.m.Now})
 }
 
 // recorded returns the configuration of the cluster, with that of kube-proxy. It refuses a worker.

@@ -16,6 +16,7 @@ import (
 // then as many workers as maxUnavailable leaves room for.
 func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 	prover := x.proverOf(tasks)
+	var putOff func() error // a check that an untouched wave has not needed, but the hosts before it may
 	for width := 1; len(tasks) > 0 && !x.abandoned.Load(); {
 		next := tasks[0]
 		wave, before, err := x.nextWave(ctx, tasks, width)
@@ -69,13 +70,22 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t step.Task) bool {
 			return slices.ContainsFunc(wave, func(done step.Task) bool { return done.Host == t.Host })
 		})
-		if x.isCheckDue(next, prover, len(tasks) > 0) && !x.untouched.hasAll(wave) {
-			if err := x.checkWave(ctx, next, x.mustReturn(before, wave)); err != nil {
+		check := func() error { return x.checkWave(ctx, next, x.mustReturn(before, wave)) }
+		switch {
+		case !x.isCheckDue(next, prover, len(tasks) > 0):
+		case x.untouched.hasAll(wave):
+			putOff = check
+		default:
+			if err := check(); err != nil {
 				return x.undo(ctx, wave, err)
 			}
+			putOff = nil
 		}
 	}
-	return nil
+	if putOff == nil || len(x.later) > 0 && x.later[0].Checks() {
+		return nil
+	}
+	return putOff()
 }
 
 // isCheckDue reports whether pods are checked after the wave of a task. That is of use only while a failure can still

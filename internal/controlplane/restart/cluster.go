@@ -28,6 +28,8 @@ type cluster struct {
 	api kube.API // another node's, nil if none is ready
 
 	servers *outage.Servers
+	// clientsWait says that mayStop has found the API down without this node.
+	clientsWait bool
 }
 
 // any returns an API server that answers, nil if there is none.
@@ -82,6 +84,7 @@ func (r *Restarter) mayStop(ctx context.Context, cl *cluster, withEtcd bool) err
 		loss.Parts |= survival.EtcdMember
 	}
 	verdict := r.Dependencies(ctx).Judge(ctx, cl.servers, loss)
+	cl.clientsWait = verdict.Answer == survival.No
 	what, fixes := outage.Describe(verdict, "restarts")
 	switch {
 	case verdict.RefusesRestart():

@@ -16,14 +16,16 @@ import (
 // downtime is the components of this node that are stopped, in the order in which their successors have to work.
 type downtime struct {
 	list []*stopped
+	// replaced are those that have got another manifest.
+	replaced []string
 	// show lets clients connect to the API server again, and must be called.
 	show func()
 }
 
-// rounds returns groups of components as they restart. They restart together if another API server takes over.
-// Otherwise they take turns, because clients wait for this one, and each start beside its own would delay it.
+// rounds returns groups of components as they restart. They restart together if the other control planes take over.
+// Otherwise they take turns, because clients wait for this node, and each further start would delay it.
 func (c *cluster) rounds(groups ...[]string) [][]string {
-	if c.api == nil {
+	if c.api == nil || c.clientsWait {
 		return groups
 	}
 	return [][]string{slices.Concat(groups...)}
@@ -47,20 +49,18 @@ func (r *Restarter) cycle(ctx context.Context, cl *cluster, components []string,
 			return err
 		}
 	}
-	down, err := r.stopAll(ctx, cl, components)
+	down, failed := r.stopAll(ctx, cl, components)
 	defer down.show()
 	if len(manifests) > 0 {
-		if err == nil {
-			err = r.rewrite(ctx, down, components, manifests)
+		if failed == nil {
+			failed = r.rewrite(ctx, down, components, manifests)
 		}
-		// A kubelet that is back already would let the new pods wait for 10 to 15 s (kubernetes v1.37,
-		// pkg/kubelet/pod_workers.go, completeWork), so this is a restart.
-		err = cmp.Or(err, r.Host.Services().Restart(context.WithoutCancel(ctx), config.KubeletUnit))
+		if err := r.resume(ctx, down); err != nil {
+			return cmp.Or(failed, err)
+		}
 	}
-	if err != nil {
-		return err
-	}
-	return r.follow(ctx, cl, down)
+	// Also after a failure: a rollback must not take a component that is starting for one that is broken.
+	return cmp.Or(failed, r.follow(ctx, cl, down))
 }
 
 // stopAll ends components, those first that need the others. That includes a leader whose API server ends: it would
@@ -83,7 +83,13 @@ func (r *Restarter) stopAll(ctx context.Context, cl *cluster, components []strin
 	if !serves(components) {
 		return down, nil
 	}
-	if err := add(r.stop(ctx, cl, apiServer)); err != nil || !slices.Contains(components, etcdPod) {
+	withEtcd := slices.Contains(components, etcdPod)
+	if len(down.list) > 0 && cl.api != nil { // another control plane may have failed meanwhile, even by taking the lead
+		if err := r.mayStop(ctx, r.survey(ctx), withEtcd); err != nil {
+			return down, err
+		}
+	}
+	if err := add(r.stop(ctx, cl, apiServer)); err != nil || !withEtcd {
 		return down, err
 	}
 	// Without the API server, nobody writes to the member that gives up the leadership.
@@ -94,7 +100,7 @@ func (r *Restarter) stopAll(ctx context.Context, cl *cluster, components []strin
 	return down, add(r.stop(ctx, cl, etcdPod))
 }
 
-// rewrite replaces manifests, each by one rename, and ends the earlier pods if the kubelet has started them again.
+// rewrite replaces manifests, each by one rename.
 func (r *Restarter) rewrite(ctx context.Context, down *downtime, order []string, manifests map[string][]byte) error {
 	for _, c := range order {
 		if manifests[c] == nil {
@@ -103,11 +109,29 @@ func (r *Restarter) rewrite(ctx context.Context, down *downtime, order []string,
 		if err := r.Host.WriteFile(ctx, staticpod.Path(config.ManifestsDir, c), manifests[c], 0o600); err != nil {
 			return err
 		}
+		down.replaced = append(down.replaced, c)
 	}
+	return nil
+}
+
+// resume makes the kubelet start the stopped components. That takes a restart: one that is back already would let the
+// new pods wait for 10 to 15 s (kubernetes v1.37, pkg/kubelet/pod_workers.go, completeWork). Such a kubelet may also
+// start the earlier pods until its last moment.
+func (r *Restarter) resume(ctx context.Context, down *downtime) error {
+	err := r.endEarlier(ctx, down)
+	if err := cmp.Or(r.Host.Services().Restart(context.WithoutCancel(ctx), config.KubeletUnit), err); err != nil {
+		return err
+	}
+	return r.endEarlier(ctx, down)
+}
+
+// endEarlier ends the pods of the manifests that were replaced.
+func (r *Restarter) endEarlier(ctx context.Context, down *downtime) error {
 	for _, s := range down.list {
-		if manifests[s.name] == nil {
+		if !slices.Contains(down.replaced, s.name) {
 			continue
 		}
+		s.changed = r.now()
 		pods, err := r.Pods(ctx, s.name)
 		if err != nil {
 			return err
@@ -116,7 +140,6 @@ func (r *Restarter) rewrite(ctx context.Context, down *downtime, order []string,
 		if err := r.End(ctx, grace, pods...); err != nil {
 			return err
 		}
-		s.changed = r.now()
 	}
 	return nil
 }

@@ -81,7 +81,9 @@ func (r *Restarter) leadersToTry(ctx context.Context, cl *cluster, manifests map
 		}
 		trials, components = append(trials, t), append(components, component)
 	}
-	r.yield(ctx, cl, last)
+	if r.AllowOutage || !slices.ContainsFunc(trials, func(t *leaderTrial) bool { return t.failed != nil }) {
+		r.yield(ctx, cl, last)
+	}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}

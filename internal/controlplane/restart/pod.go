@@ -44,7 +44,7 @@ type stopped struct {
 	pods  []string // UIDs of its pods
 	since time.Time
 	led   bool // it may have held its Lease
-	// changed is when another manifest took the place of the earlier one, zero if none did.
+	// changed is when the kubelet was restarted for another manifest, zero if it was not.
 	changed time.Time
 }
 

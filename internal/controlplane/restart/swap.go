@@ -66,7 +66,7 @@ func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error
 			worked[component] = previous.Worked
 		}
 	}
-	failed := r.write(ctx, manifests, func(c string) bool { return before[c] != nil }, cl.rounds(serving, leading))
+	failed := r.write(ctx, manifests, func(c string) bool { return before[c] != nil }, cl.rounds(serving, leading)...)
 	var proven fingerprint
 	if failed == nil && before[apiServer] != nil {
 		proven, failed = r.lasts(ctx)
@@ -294,7 +294,7 @@ func samePod(a, b []byte) (bool, error) {
 }
 
 // write replaces the manifests of the components for which change returns true, one round after the other.
-func (r *Restarter) write(ctx context.Context, manifests map[string][]byte, change func(component string) bool, rounds [][]string) error {
+func (r *Restarter) write(ctx context.Context, manifests map[string][]byte, change func(component string) bool, rounds ...[]string) error {
 	for _, round := range rounds {
 		components := slices.DeleteFunc(slices.Clone(round), func(c string) bool { return !change(c) })
 		if len(components) == 0 {
@@ -343,22 +343,26 @@ func (r *Restarter) putBack(ctx context.Context, before map[string][]byte) error
 	}
 	slices.Sort(changed)
 	workflow.Report(ctx, "putting back the earlier manifests: "+strings.Join(changed, ", "))
-	// The leaders go back even if an API server that works may not stop.
-	again, rounds := *r, [][]string{leading, serving}
-	if !r.works(ctx, apiServer) { // it is an outage already
-		again.AllowOutage, rounds = true, [][]string{slices.Concat(leading, serving)}
+	again := *r
+	again.AllowOutage = r.AllowOutage || !r.works(ctx, apiServer) // it is one already
+	rounds := [][]string{slices.Concat(leading, serving)}
+	if r.ready(ctx) { // the leaders go back even if this API server may not stop
+		rounds = [][]string{leading, serving}
 	}
 	err := r.startKubelet(ctx)
-	if err == nil {
-		err = again.write(ctx, before, func(c string) bool { return slices.Contains(changed, c) }, rounds)
+	if err != nil {
+		rounds = nil
+	}
+	for _, round := range rounds { // a leader may have been broken before
+		failed := again.write(ctx, before, func(c string) bool { return slices.Contains(changed, c) }, round)
+		if refused, is := errors.AsType[*faults.Fault](failed); is && refused.Code() == faults.CodeUnsafe && r.ready(ctx) {
+			return errors.Join(err, failed) // the new API server works, and clients have no other; the same command continues
+		}
+		err = errors.Join(err, failed)
 	}
 	if err == nil {
 		workflow.WarnAs(ctx, nodeinfo.WarnDisproved, "the earlier manifests are back, and work: "+strings.Join(changed, ", "))
 		return nil
-	}
-	var refused *faults.Fault
-	if errors.As(err, &refused) && refused.Code() == faults.CodeUnsafe && r.ready(ctx) {
-		return err // the new API server works, and clients have no other; the same command continues
 	}
 	for _, component := range changed { // the kubelet will try them
 		if err := r.Host.WriteFile(ctx, staticpod.Path(config.ManifestsDir, component), before[component], 0o600); err != nil {

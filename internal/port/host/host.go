@@ -168,8 +168,8 @@ type Services interface {
 	// started.
 	Start(ctx context.Context, unit string) error
 	Stop(ctx context.Context, unit string) error
-	// Pause tells the running unit's process to end, and does not wait for that. Unlike after Stop, the service
-	// manager starts it again by itself, if and when the unit says so. A unit that is not running gives a *JobError.
+	// Pause tells the running unit's process to end, and does not wait for that. The service manager starts it again
+	// after the unit's RestartSec; if it would not, the unit goes on running. One that is not running gives a *JobError.
 	Pause(ctx context.Context, unit string) error
 	// Restart also starts a unit that is not running.
 	Restart(ctx context.Context, unit string) error

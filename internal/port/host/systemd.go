@@ -155,10 +155,7 @@ func (s *systemd) act(ctx context.Context, name string, a ServiceAction) error {
 		}
 		return s.Reload(ctx) // as systemctl enable does; UnitFileState is cached
 	case PauseService:
-		if err := conn.KillUnitWithTarget(ctx, name, dbus.Main, int32(syscall.SIGTERM)); err != nil {
-			return fail(ctx, conn, err)
-		}
-		return nil
+		return pause(ctx, conn, name)
 	case StopService:
 		begin = conn.StopUnitContext
 	case RestartService:
@@ -189,6 +186,18 @@ func (s *systemd) act(ctx context.Context, name string, a ServiceAction) error {
 			}
 		}
 	}
+}
+
+// pause ends the main process of a service that systemd always restarts.
+func pause(ctx context.Context, conn *dbus.Conn, name string) error {
+	restart, err := conn.GetServicePropertyContext(ctx, name, "Restart")
+	if err == nil && restart.Value.Value() == "always" {
+		err = conn.KillUnitWithTarget(ctx, name, dbus.Main, int32(syscall.SIGTERM))
+	}
+	if err != nil {
+		return fail(ctx, conn, err)
+	}
+	return nil
 }
 
 // Reload implements Services.
