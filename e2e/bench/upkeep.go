@@ -34,7 +34,7 @@ var upkeep = []operation{
 	{name: "`logs`", command: "logs cp-2 etcd"},
 	{name: "`import`", command: "import root@10.0.0.11"},
 	{name: "`support`", command: "support /root/support.tar.gz"},
-	{name: "`snapshot save`", command: "snapshot save /root/saved.snapshot"},
+	{name: "`snapshot save`", command: "snapshot save /root/saved.snapshot --recipients-file /root/.ssh/id_ed25519.pub"},
 	{name: "`snapshot verify`", command: "snapshot verify latest"},
 	{name: "`snapshot get`", command: "snapshot get latest configmaps --namespace kube-system"},
 	{name: "`renew all`", command: "renew all --yes"},
