@@ -47,10 +47,9 @@ func TestNewHostPullsIntoItsOwnRuntime(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.edit("name: worker-1,", "name: worker-1, nodeRegistration: {criSocket: '"+socket+"'},")
 		pulls := s.imagePullsOf("worker-1")
-		equal(s, "pulls", 2, len(pulls))
-		for _, pull := range pulls {
-			equal(s, "it names the socket", true, strings.Contains(pull, "--cri-socket "+socket))
-		}
+		equal(s, "pulls", 1, len(pulls))
+		equal(s, "images", 2, strings.Count(pulls[0], "--image="))
+		equal(s, "it names the socket", true, strings.Contains(pulls[0], "--cri-socket "+socket))
 	})
 }
 

@@ -8,7 +8,7 @@ all:
       kind: JoinConfiguration
       nodeRegistration:
         imagePullPolicy: IfNotPresent
-        imagePullSerial: true
+        imagePullSerial: false
         taints: null
       timeouts:
         controlPlaneComponentHealthCheck: 4m0s
@@ -54,7 +54,7 @@ all:
             kind: JoinConfiguration
             nodeRegistration:
               imagePullPolicy: IfNotPresent
-              imagePullSerial: true
+              imagePullSerial: false
               kubeletExtraArgs:
                 - name: node-ip
                   value: 10.0.0.21
