@@ -224,7 +224,7 @@ func (p *process) reset() error {
 	m.restoring = ""
 	m.HasTraces = false
 	m.Remembers = Memories{}
-	if p.votes(m) {
+	if p.votes(m) && !p.has("--skip-phases=remove-etcd-member") {
 		delete(p.Members, m.Hostname)
 	}
 	m.Role, m.CACertHash, m.Journal, m.APIServerVersion, m.Kubelet.Running = nodeinfo.None, "", "", "", ""

@@ -7,6 +7,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/report"
+	"github.com/hactl/hactl/phases/etcd/member"
 )
 
 // resetter plans hactl cluster reset.
@@ -28,7 +29,7 @@ func (r *resetter) plan() {
 	r.noteAttachedVolumes()
 	r.add(step.Stage{Name: "reset workers", Pace: step.Parallel},
 		tasks(r.Answering(spec.Worker), reason, r.reset)...)
-	r.add(step.Stage{Name: "reset control planes", Pace: step.Serial},
+	r.add(step.Stage{Name: "reset control planes", Pace: step.Parallel},
 		tasks(r.Answering(spec.ControlPlane), reason, r.reset)...)
 	r.add(step.Stage{Name: "retire", Pace: step.Parallel},
 		tasks(r.Answering(spec.Etcd, spec.LoadBalancer), reason, r.stopServer)...)
@@ -39,7 +40,11 @@ func (r *resetter) reset(h spec.Host) []step.Step {
 	if f := r.Facts(h); f.Bare() && f.CACertHash == "" && f.EtcdCACertHash == "" {
 		return nil
 	}
-	return append([]step.Step{resetNode(h, "--force")}, r.dropEtcdCredentials(h)...)
+	undo := resetNode(h, "--force")
+	if h.Role == spec.ControlPlane { // all members end together, so none is left to remove another
+		undo = undo.With("--skip-phases=" + member.RemovePhase().Name)
+	}
+	return append([]step.Step{undo}, r.dropEtcdCredentials(h)...)
 }
 
 // noteKept says where the data and the keys of the cluster stay.
