@@ -31,9 +31,9 @@ func (c *cluster) rounds(groups ...[]string) [][]string {
 	return [][]string{slices.Concat(groups...)}
 }
 
-// cycle ends components, and waits until their successors work. While none of them runs, it writes the manifests that
-// it is given, in the order of the components. If clients use one of them, the node holds the turn throughout.
-func (r *Restarter) cycle(ctx context.Context, cl *cluster, components []string, manifests map[string][]byte) error {
+// cycle ends components, and waits until their successors work. If meanwhile is set, none of those starts until it has
+// returned. If clients use one of the components, the node holds the turn throughout.
+func (r *Restarter) cycle(ctx context.Context, cl *cluster, components []string, meanwhile func(context.Context, *downtime) error) error {
 	if serves(components) {
 		held, end, err := r.takeTurn(ctx, cl, slices.Contains(components, etcdPod))
 		if err != nil {
@@ -44,16 +44,16 @@ func (r *Restarter) cycle(ctx context.Context, cl *cluster, components []string,
 	}
 	// A running kubelet would start the earlier pods again. One that is only paused comes back if hactl is killed: after
 	// 10 s with the usual unit. Nothing depends on how long it stays away.
-	if len(manifests) > 0 {
+	if meanwhile != nil {
 		if err := r.Host.Services().Pause(ctx, config.KubeletUnit); err != nil {
 			return err
 		}
 	}
 	down, failed := r.stopAll(ctx, cl, components)
 	defer down.show()
-	if len(manifests) > 0 {
+	if meanwhile != nil {
 		if failed == nil {
-			failed = r.rewrite(ctx, down, components, manifests)
+			failed = meanwhile(ctx, down)
 		}
 		if err := r.resume(ctx, down); err != nil {
 			return cmp.Or(failed, err)
@@ -100,18 +100,23 @@ func (r *Restarter) stopAll(ctx context.Context, cl *cluster, components []strin
 	return down, add(r.stop(ctx, cl, etcdPod))
 }
 
-// rewrite replaces manifests, each by one rename.
-func (r *Restarter) rewrite(ctx context.Context, down *downtime, order []string, manifests map[string][]byte) error {
-	for _, c := range order {
-		if manifests[c] == nil {
-			continue
-		}
-		if err := r.Host.WriteFile(ctx, staticpod.Path(config.ManifestsDir, c), manifests[c], 0o600); err != nil {
-			return err
-		}
-		down.replaced = append(down.replaced, c)
+// rewriting returns the function for cycle that replaces manifests in an order, each by one rename. It is nil for none.
+func (r *Restarter) rewriting(order []string, manifests map[string][]byte) func(context.Context, *downtime) error {
+	if len(manifests) == 0 {
+		return nil
 	}
-	return nil
+	return func(ctx context.Context, down *downtime) error {
+		for _, c := range order {
+			if manifests[c] == nil {
+				continue
+			}
+			if err := r.Host.WriteFile(ctx, staticpod.Path(config.ManifestsDir, c), manifests[c], 0o600); err != nil {
+				return err
+			}
+			down.replaced = append(down.replaced, c)
+		}
+		return nil
+	}
 }
 
 // resume makes the kubelet start the stopped components. That takes a restart: one that is back already would let the

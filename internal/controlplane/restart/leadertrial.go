@@ -30,6 +30,9 @@ const (
 	tenure = 8 * time.Second
 	// vacancy is the time after which a Lease that nobody renews or takes is no longer in use.
 	vacancy = 30 * time.Second
+	// election is the longest pause between two attempts of a follower: 2.2 times its retry period of 2 s (client-go v0.37,
+	// tools/leaderelection, JitterFactor), and a margin.
+	election = 5 * time.Second
 	// mostYields is how often a leader restarts to lose an election.
 	mostYields = 3
 )
@@ -124,17 +127,34 @@ func (t *leaderTrial) isLastOfItsKind(ctx context.Context) bool {
 func (r *Restarter) yield(ctx context.Context, cl *cluster, trials []*leaderTrial) {
 	for range mostYields {
 		trials = slices.DeleteFunc(trials, func(t *leaderTrial) bool { return t.failed != nil || !r.mayLead(ctx, t.api, t.component) })
+		if len(trials) == 0 {
+			return
+		}
 		var components []string
 		for _, t := range trials {
 			components = append(components, t.component)
 		}
-		err := r.cycle(ctx, cl, components, nil)
+		err := r.cycle(ctx, cl, components, func(ctx context.Context, _ *downtime) error {
+			return awaitElections(ctx, cl.any(), components)
+		})
 		for _, t := range trials {
 			if t.failed = err; err == nil {
 				t.failed = t.awaitSuccessor(ctx)
 			}
 		}
 	}
+}
+
+// awaitElections gives the followers time to take the Leases. A component that starts tries at once, and would win.
+func awaitElections(ctx context.Context, api kube.API, components []string) error {
+	isVacant := func(component string) bool {
+		l := leaseOf(ctx, api, component)
+		return l == nil || holderOf(l) == ""
+	}
+	_ = wait.For(ctx, election, wait.Condition{What: "other control planes take the lead", Check: func(context.Context) (bool, string, error) {
+		return !slices.ContainsFunc(components, isVacant), "", nil
+	}})
+	return context.Cause(ctx)
 }
 
 // awaitSuccessor waits until a leader works again after this node's has ended.

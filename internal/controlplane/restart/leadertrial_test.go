@@ -14,6 +14,9 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/port/host"
 )
 
 const manager = "kube-controller-manager"
@@ -47,18 +50,23 @@ func (n *node) elect(ctx context.Context, others string) {
 	}
 }
 
+// runLeaders gives the API the pods of the controller manager, with their images by node.
+func (n *node) runLeaders(images map[string]string) {
+	for name, image := range images {
+		n.put(&corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: "kube-system", Name: manager + "-" + name, Labels: map[string]string{"component": manager, "tier": "control-plane"},
+			},
+			Spec: corev1.PodSpec{NodeName: name, Containers: []corev1.Container{{Image: image}}},
+		})
+	}
+}
+
 func TestTheLastOldLeaderStaysUntilANewOneWorks(t *testing.T) {
 	for next, want := range map[string]string{"v2": "v2", "dies": "v1", "idles": "v1"} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNode(t)
-			for name, image := range map[string]string{"cp-1": "v1", "cp-2": next} {
-				n.put(&corev1.Pod{
-					ObjectMeta: metav1.ObjectMeta{
-						Namespace: "kube-system", Name: manager + "-" + name, Labels: map[string]string{"component": manager, "tier": "control-plane"},
-					},
-					Spec: corev1.PodSpec{NodeName: name, Containers: []corev1.Container{{Image: image}}},
-				})
-			}
+			n.runLeaders(map[string]string{"cp-1": "v1", "cp-2": next})
 			ctx, stop := context.WithCancel(t.Context())
 			defer time.Sleep(time.Minute)
 			defer stop()
@@ -75,4 +83,28 @@ func TestTheLastOldLeaderStaysUntilANewOneWorks(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A follower tries only every few seconds to take the Lease, but a component that starts does so at once.
+func TestTheLastOldLeaderStaysAwayUntilAnotherIsElected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		n.runLeaders(map[string]string{"cp-1": "v1", "cp-2": "v2"})
+		ctx, stop := context.WithCancel(t.Context())
+		defer time.Sleep(time.Minute)
+		defer stop()
+		go n.elect(ctx, "v2")
+		time.Sleep(time.Minute + time.Millisecond)
+		var holders []string
+		n.host.HandleService(config.KubeletUnit, func(a host.ServiceAction) error {
+			l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: manager}}
+			n.check(n.api.Get(ctx, l))
+			holders = append(holders, fmt.Sprint(a, " ", *l.Spec.HolderIdentity))
+			return nil
+		})
+		n.check(n.restarter().Swap(ctx, n.manifests("v2", manager)))
+		if got := strings.Join(holders, ", "); !strings.HasPrefix(got, "pause cp-1.lab_0, restart cp-2.lab_1, ") {
+			t.Errorf("the kubelet and the Lease: %s", got)
+		}
+	})
 }

@@ -312,7 +312,7 @@ func (r *Restarter) write(ctx context.Context, manifests map[string][]byte, chan
 		}
 		cl, err := r.prepare(ctx, components)
 		if err == nil {
-			err = r.cycle(ctx, cl, components, different)
+			err = r.cycle(ctx, cl, components, r.rewriting(components, different))
 		}
 		if err != nil {
 			return err
