@@ -77,8 +77,11 @@ func Enable(ctx context.Context, s host.Services, unit string) error {
 	if err != nil {
 		return err
 	}
+	if status.Enabled {
+		return s.Reload(ctx)
+	}
 	// systemd finds a new unit by itself, unless another unit has named it while it was missing.
-	if !status.Exists || status.Enabled {
+	if !status.Exists {
 		if err := s.Reload(ctx); err != nil {
 			return err
 		}
