@@ -79,8 +79,9 @@ func measureCommands(ctx context.Context, o options, r *record) error {
 			if programs[by] == "" {
 				continue
 			}
+			all := routine{by: by, program: programs[by], workers: 1, operations: operations, files: string(by)}
 			err := withLab(ctx, nodes.Options{Bare: true, ControlPlanes: 3, Workers: 2}, func(lab *nodes.Lab) error {
-				run, err := o.operate(ctx, lab, routine{by: by, program: programs[by], workers: 1, operations: operations, files: string(by)})
+				run, err := o.operate(ctx, lab, all)
 				list = append(list, run)
 				return err
 			})
