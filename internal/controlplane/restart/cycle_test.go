@@ -182,3 +182,54 @@ func TestOneOfTwoEtcdMembersStartsWithoutTheLeaders(t *testing.T) {
 		}
 	})
 }
+
+func TestASwapThatWasKilledBetweenTwoManifestsWritesOnlyTheSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		time.Sleep(2 * time.Second)
+		before := n.manifests("v1", "kube-apiserver")["kube-apiserver"]
+		n.check(n.host.WriteFile(t.Context(), config.ManifestsDir+"/.kube-apiserver.yaml.before", before, 0o600))
+		n.check(staticPod("kube-apiserver", "v2").Write(t.Context(), n.host, config.ManifestsDir))
+		n.check(n.restarter().Swap(t.Context(), n.manifests("v2", "kube-apiserver", "kube-scheduler")))
+		if got := n.versions(); got != "v1 v2 v1 v2" {
+			t.Errorf("the manifests have %s", got)
+		}
+	})
+}
+
+func TestALeaderThatKeepsItsManifestEndsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		time.Sleep(2 * time.Second)
+		n.lease("kube-scheduler", "cp-1.lab_1")
+		n.runtime.OnSandbox(func(a cri.SandboxAction, s cri.Sandbox) error {
+			if a == cri.Remove && s.Pod == "kube-apiserver-cp-1" { // the kubelet is back early, and starts the scheduler
+				n.host.SetService(config.KubeletUnit, host.ServiceStatus{Exists: true, Active: true})
+				time.Sleep(2 * time.Second)
+			}
+			return n.removed(a, s)
+		})
+		n.check(n.restarter().Swap(t.Context(), n.manifests("v2", "kube-apiserver")))
+		want := []string{"kube-scheduler ends in the turn of cp-1", "kube-apiserver ends in the turn of cp-1"}
+		if diff := cmp.Diff(want, n.events); diff != "" {
+			t.Errorf("-want +got\n%s", diff)
+		}
+	})
+}
+
+func TestALeaseThatAnotherHasTakenMeanwhileStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		time.Sleep(2 * time.Second)
+		l := n.lease("kube-scheduler", "cp-1.lab_1")
+		n.runtime.OnSandbox(func(a cri.SandboxAction, s cri.Sandbox) error {
+			n.lease("kube-scheduler", "cp-2.lab_1")
+			return n.removed(a, s)
+		})
+		n.check(n.restarter().Restart(t.Context(), "kube-scheduler"))
+		n.check(n.api.Get(t.Context(), l))
+		if got := *l.Spec.HolderIdentity; got != "cp-2.lab_1" {
+			t.Errorf("the Lease names %q", got)
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -105,6 +106,23 @@ func TestTheLastOldLeaderStaysAwayUntilAnotherIsElected(t *testing.T) {
 		n.check(n.restarter().Swap(ctx, n.manifests("v2", manager)))
 		if got := strings.Join(holders, ", "); !strings.HasPrefix(got, "pause cp-1.lab_0, restart cp-2.lab_1, ") {
 			t.Errorf("the kubelet and the Lease: %s", got)
+		}
+	})
+}
+
+func TestAnInterruptedTrialBlamesNoLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		n.runLeaders(map[string]string{"cp-1": "v1", "cp-2": "v2"})
+		electing, stop := context.WithCancel(t.Context())
+		defer time.Sleep(time.Minute)
+		defer stop()
+		go n.elect(electing, "v2")
+		time.Sleep(time.Minute + time.Millisecond)
+		ctx, interrupt := context.WithCancel(t.Context())
+		time.AfterFunc(5*time.Second, interrupt)
+		if err := n.restarter().Swap(ctx, n.manifests("v2", manager)); !errors.Is(err, context.Canceled) || codeOf(err) != 0 {
+			t.Errorf("the interruption gives: %v", err)
 		}
 	})
 }
