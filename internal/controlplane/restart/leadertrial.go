@@ -152,8 +152,10 @@ func awaitElections(ctx context.Context, api kube.API, components []string) erro
 		return l == nil || holderOf(l) == ""
 	}
 	_ = wait.For(ctx, election, wait.Condition{
-		What:  "other control planes take the lead",
-		Check: func(context.Context) (bool, string, error) { return !slices.ContainsFunc(components, isVacant), "", nil },
+		What: "other control planes take the lead",
+		Check: func(context.Context) (bool, string, error) {
+			return !slices.ContainsFunc(components, isVacant), "", nil
+		},
 	})
 	return context.Cause(ctx)
 }
