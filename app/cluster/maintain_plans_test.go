@@ -3,6 +3,8 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -93,6 +95,25 @@ func TestResetWarnsOfAttachedVolumes(t *testing.T) {
 		s.maintenancePlan(reset).exits(0).lacks("volumes")
 		s.Nodes["worker-1"].Volumes = 2
 		s.maintenancePlan(reset).exits(0, "worker-1 have volumes attached", "first delete the pods that use them")
+	})
+}
+
+func TestResetOfAllControlPlanesRemovesNoMember(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.reset().exits(0)
+		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+			s.ran(name + ": reset --force --skip-phases=remove-etcd-member")
+		}
+	})
+}
+
+func TestResetLeavesTheQuorumToAControlPlaneOutsideTheFile(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.file = withoutLine(s.file, "name: cp-3,")
+		s.reset().exits(0).neverRan("--skip-phases")
+		equal(s, "the members", []string{"cp-3"}, slices.Sorted(maps.Keys(s.Members)))
 	})
 }
 

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/hactl/hactl/app/cluster/plan/step"
 	"github.com/hactl/hactl/app/cluster/plan/view"
 	"github.com/hactl/hactl/app/cluster/spec"
@@ -29,8 +31,11 @@ func (r *resetter) plan() {
 	r.noteAttachedVolumes()
 	r.add(step.Stage{Name: "reset workers", Pace: step.Parallel},
 		tasks(r.Answering(spec.Worker), reason, r.reset)...)
-	r.add(step.Stage{Name: "reset control planes", Pace: step.Parallel},
-		tasks(r.Answering(spec.ControlPlane), reason, r.reset)...)
+	planes := step.Stage{Name: "reset control planes", Pace: step.Parallel}
+	if r.leavesPlanes() {
+		planes.Pace = step.Serial
+	}
+	r.add(planes, tasks(r.Answering(spec.ControlPlane), reason, r.reset)...)
 	r.add(step.Stage{Name: "retire", Pace: step.Parallel},
 		tasks(r.Answering(spec.Etcd, spec.LoadBalancer), reason, r.stopServer)...)
 	r.noteKept()
@@ -41,10 +46,16 @@ func (r *resetter) reset(h spec.Host) []step.Step {
 		return nil
 	}
 	undo := resetNode(h, "--force")
-	if h.Role == spec.ControlPlane { // all members end together, so none is left to remove another
+	if h.Role == spec.ControlPlane && !r.leavesPlanes() { // all members end together, so none is left to remove another
 		undo = undo.With("--skip-phases=" + member.RemovePhase().Name)
 	}
 	return append([]step.Step{undo}, r.dropEtcdCredentials(h)...)
+}
+
+// leavesPlanes reports whether the cluster has control planes that the file does not list. Those keep their quorum only
+// if the others leave etcd in turn.
+func (r *resetter) leavesPlanes() bool {
+	return slices.ContainsFunc(r.unlisted(), func(name string) bool { return r.Nodes[name].ControlPlane() })
 }
 
 // noteKept says where the data and the keys of the cluster stay.
