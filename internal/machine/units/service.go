@@ -77,11 +77,8 @@ func Enable(ctx context.Context, s host.Services, unit string) error {
 	if err != nil {
 		return err
 	}
-	if status.Enabled {
-		return s.Reload(ctx)
-	}
 	// systemd finds a new unit by itself, unless another unit has named it while it was missing.
-	if !status.Exists {
+	if !status.Exists || status.Enabled {
 		if err := s.Reload(ctx); err != nil {
 			return err
 		}

@@ -22,7 +22,6 @@ import (
 	"github.com/hactl/hactl/config/release"
 	"github.com/hactl/hactl/internal/controlplane/failover"
 	"github.com/hactl/hactl/internal/faults"
-	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/node/kubeletunit"
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/port/host"
@@ -92,6 +91,10 @@ func observeStart(ctx context.Context, t *Task) (workflow.State, error) {
 
 func applyStart(ctx context.Context, t *Task) error {
 	services := t.Host.Services()
+	status, err := services.Status(ctx, config.KubeletUnit)
+	if err != nil {
+		return err
+	}
 	stale, err := t.stale(ctx)
 	if err != nil {
 		return err
@@ -102,12 +105,17 @@ func applyStart(ctx context.Context, t *Task) error {
 		}
 		workflow.Warn(ctx, "the kubelet keeps restarting until "+t.conf()+" exists")
 	}
-	if err := kubeletunit.Write(ctx, t.Host); err != nil {
+	if err := kubeletunit.Install(ctx, t.Host); err != nil {
 		return err
 	}
 	for _, f := range stale {
 		if err := t.put(ctx, host.Content{Path: f.path, Data: f.data}, f.perm); err != nil {
 			return fmt.Errorf("write the kubelet's configuration: %w", err)
+		}
+		if f.path == state.FailoverDropIn {
+			if err := services.Reload(ctx); err != nil {
+				return err
+			}
 		}
 	}
 	// A worker has no static pods of its own, but its kubelet can only watch a directory that exists.
@@ -118,8 +126,10 @@ func applyStart(ctx context.Context, t *Task) error {
 			return fmt.Errorf("create the directory for static pods: %w", err)
 		}
 	}
-	if err := units.Enable(ctx, services, config.KubeletUnit); err != nil {
-		return fmt.Errorf("let %s start with the machine: %w", config.KubeletUnit, err)
+	if !status.Enabled {
+		if err := services.Enable(ctx, config.KubeletUnit); err != nil {
+			return fmt.Errorf("let %s start with the machine: %w", config.KubeletUnit, err)
+		}
 	}
 	if err := services.Restart(ctx, config.KubeletUnit); err != nil {
 		return faults.CodeFailed.Fault(config.KubeletUnit+" does not start", err,
