@@ -21,6 +21,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/app/apptest"
@@ -358,6 +359,10 @@ func sample(space []damage, short bool) (list []damage) {
 func TestEachDamage(t *testing.T) {
 	eachRole(t, func(t *testing.T, m *machine) {
 		space := sample(m.space(), testing.Short())
+		// Without a worker, a control plane whose Node is new gets no taint.
+		if err := m.API.Set(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker-9"}}); err != nil {
+			t.Fatal(err)
+		}
 		for _, d := range space {
 			m.survives(d)
 		}
