@@ -43,7 +43,9 @@ func (s ServiceStatus) After(a ServiceAction) ServiceStatus {
 	case StopService:
 		s.Active, s.Failed, s.Detail = false, false, "inactive/dead"
 	case PauseService:
-		s.Active, s.Failed, s.Detail = false, true, "activating/auto-restart"
+		s.Active = false
+		s.Failed = true
+		s.Detail = "activating/auto-restart"
 	case EnableService:
 		s.Enabled = true
 	}
