@@ -1,0 +1,69 @@
+package cluster_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/app/cluster/clustertest"
+	"github.com/hactl/hactl/phases/etcd/snapshot"
+)
+
+// storeStale has a host's timer save data that its member still has: an earlier snapshot, with the present time.
+func (s *site) storeStale(host, name, earlier string) {
+	s.Helper()
+	time.Sleep(time.Hour)
+	line, rest, _ := strings.Cut(earlier, "\n")
+	var head snapshot.Head
+	if err := json.Unmarshal([]byte(line), &head); err != nil {
+		s.Fatal(err)
+	}
+	head.Time = time.Now().UTC()
+	encoded, err := json.Marshal(head)
+	if err != nil {
+		s.Fatal(err)
+	}
+	trailer := len(clustertest.Sum(rest) + "\n")
+	content := string(encoded) + "\n" + rest[:len(rest)-trailer]
+	s.Machines[host].Disk[snapshot.Dir+"/"+name] = content + clustertest.Sum(content) + "\n"
+}
+
+// The timers of lost hosts catch up when those boot, and save the etcd that the recovery has replaced.
+func TestLatestIsNotFromHostsThatReturnedAfterARecovery(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.Data = "before"
+		replaced := s.PlainSnapshot()
+		s.recoverOnThird()
+		s.storePlain("cp-3", "recovered")
+
+		s.powerOn("cp-1", "cp-2")
+		s.storeStale("cp-1", "returned", replaced)
+		s.in.Lost = []string{"cp-1", "cp-2"}
+		s.recover(cluster.Snapshot{}).exits(0)
+		s.allHave(planes, "before since")
+
+		s.in.Lost = nil
+		s.in.AllowDataLoss = true
+		s.recover(latest).exits(0, "the data comes from recovered")
+		s.allHave(planes, "before since")
+	})
+}
+
+// A member without a quorum still gives its database, and without the API its timer saves one in each period.
+func TestLatestIsNotFromAMemberThatWasCutOff(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.Data = "monday"
+		behind := s.PlainSnapshot()
+		s.Write("cp-1", " to friday")
+		s.storePlain("cp-1", "majority")
+		s.storeStale("cp-3", "cut-off", behind)
+
+		s.in.AllowDataLoss = true
+		s.recover(latest).exits(0, "the data comes from majority")
+		s.allHave(planes, "monday to friday")
+	})
+}
