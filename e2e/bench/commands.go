@@ -64,11 +64,27 @@ var operations = []operation{
 	{name: "`recover --lost`", command: "recover --lost cp-1,cp-2 --yes", lose: []string{"cp-1", "cp-2"}},
 }
 
+// hostLink is the speed of each host's link in the part "link", in Mbit/s. On real networks, downloads are most of a creation.
+const hostLink = 100
+
+// operationLimit is how long one cluster command may take. A reboot of twenty hosts is the longest.
+const operationLimit = time.Hour
+
 // breather is the pause before each operation, so that none pays for the end of the one before it.
 const breather = 5 * time.Second
 
-// measureCommands times the cluster commands of hactl and of the baseline, in turn.
+// measureCommands times the cluster commands of hactl and of the baseline.
 func measureCommands(ctx context.Context, o options, r *record) error {
+	return o.inTurn(ctx, r, routine{workers: 1, operations: operations, files: "commands"}, &r.Commands)
+}
+
+// measureLink times their creation of a cluster behind limited links.
+func measureLink(ctx context.Context, o options, r *record) error {
+	return o.inTurn(ctx, r, routine{workers: 1, operations: []operation{creation}, megabits: hostLink, files: "link"}, &r.Link)
+}
+
+// inTurn runs a routine with hactl and with the baseline, each time in a new lab. It stores the runs if all succeed.
+func (o options) inTurn(ctx context.Context, r *record, each routine, runs *[]operated) error {
 	if err := r.describeMachine(); err != nil {
 		return err
 	}
@@ -79,9 +95,10 @@ func measureCommands(ctx context.Context, o options, r *record) error {
 			if programs[by] == "" {
 				continue
 			}
-			all := routine{by: by, program: programs[by], workers: 1, operations: operations, files: string(by)}
+			each.by = by
+			each.program = programs[by]
 			err := withLab(ctx, nodes.Options{Bare: true, ControlPlanes: 3, Workers: 2}, func(lab *nodes.Lab) error {
-				run, err := o.operate(ctx, lab, all)
+				run, err := o.operate(ctx, lab, each)
 				list = append(list, run)
 				return err
 			})
@@ -90,7 +107,7 @@ func measureCommands(ctx context.Context, o options, r *record) error {
 			}
 		}
 	}
-	r.Commands = list
+	*runs = list
 	return nil
 }
 
@@ -100,6 +117,7 @@ type routine struct {
 	program    string
 	workers    int
 	operations []operation
+	megabits   int    // that each host can receive in a second, 0 for no limit
 	files      string // a part of the names of the files with its output
 }
 
@@ -109,13 +127,20 @@ func (o options) operate(ctx context.Context, lab *nodes.Lab, s routine) (operat
 	if err := describeCluster(ctx, lab, s.program, s.workers); err != nil {
 		return run, err
 	}
+	if s.megabits > 0 {
+		for _, n := range lab.Nodes() {
+			if err := n.LimitLink(ctx, s.megabits); err != nil {
+				return run, err
+			}
+		}
+	}
 	machine, err := startLoad(lab)
 	if err != nil {
 		return run, err
 	}
 	for i, op := range s.operations {
 		m, err := op.median(ctx, lab)
-		events := filepath.Join(filepath.Dir(o.raw), fmt.Sprintf("bench-%s-%d.json", s.files, i+1))
+		events := filepath.Join(filepath.Dir(o.raw), fmt.Sprintf("bench-%s-%s-%d.json", s.files, s.by, i+1))
 		if err := errors.Join(err, writeJSON(events, m)); err != nil {
 			return run, fmt.Errorf("%s: %w; its output is in %s", op.name, err, events)
 		}
@@ -174,7 +199,7 @@ func (op operation) median(ctx context.Context, lab *nodes.Lab) (meter.Result, e
 
 // measure fails unless the command exits with 0.
 func (op operation) measure(ctx context.Context, lab *nodes.Lab) (meter.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, clusterLimit)
+	ctx, cancel := context.WithTimeout(ctx, operationLimit)
 	defer cancel()
 	operator := lab.Node(laptop.Name)
 	_, err := operator.Run(ctx, "sed", "-i", "-e", laptop.Localize(lab, op.edit), clusterFile)
@@ -193,19 +218,24 @@ func (op operation) measure(ctx context.Context, lab *nodes.Lab) (meter.Result, 
 	return m, err
 }
 
-// writeCommands writes the section about the cluster commands.
+// writeCommands writes the sections about the cluster commands that have a baseline.
 func (r record) writeCommands(b *strings.Builder) {
+	writeOperations(b, "The cluster commands", operations, r.Commands)
+	writeOperations(b, fmt.Sprintf("With %d Mbit/s for each host", hostLink), []operation{creation}, r.Link)
+}
+
+func writeOperations(b *strings.Builder, title string, rows []operation, all []operated) {
 	runs := map[tool][]operated{}
 	others := 0.0
-	for _, run := range r.Commands {
+	for _, run := range all {
 		runs[run.Tool] = append(runs[run.Tool], run)
 		others = max(others, 100*run.Others)
 	}
 	if len(runs[hactl]) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n### The cluster commands\n\nhactl %s; runs: %d; CPU used outside of the lab: %.0f %%.\n\n",
-		runs[hactl][0].Build, len(runs[hactl]), others)
+	fmt.Fprintf(b, "\n### %s\n\nhactl %s; runs: %d; CPU used outside of the lab: %.0f %%.\n\n",
+		title, runs[hactl][0].Build, len(runs[hactl]), others)
 	values := func(by tool, op operation, of func(timing) float64) (list []float64) {
 		for _, run := range runs[by] {
 			list = append(list, of(run.Timings[op.name]))
@@ -215,13 +245,13 @@ func (r record) writeCommands(b *strings.Builder) {
 	seconds := func(t timing) float64 { return t.Seconds }
 	if len(runs[baseline]) == 0 {
 		b.WriteString("| | hactl |\n|---|--:|\n")
-		for _, op := range operations {
+		for _, op := range rows {
 			fmt.Fprintf(b, "| %s | %s s |\n", op.name, cell(spreadOf(values(hactl, op, seconds))))
 		}
 		return
 	}
 	fmt.Fprintf(b, "| | hactl | hactl %s | ratio | of the lab's CPU time | of peak memory |\n|---|--:|--:|--:|--:|--:|\n", runs[baseline][0].Build)
-	for _, op := range operations {
+	for _, op := range rows {
 		median := func(by tool) string { return number(spreadOf(values(by, op, seconds)).Median) }
 		ratio := func(of func(timing) float64) spread {
 			return spreadOf(ratios(values(hactl, op, of), values(baseline, op, of)))

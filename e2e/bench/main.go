@@ -95,7 +95,7 @@ func (p part) String() string { return p.name }
 
 var parts = []part{
 	{"clusters", measureClusters}, {"sqlite", measureDatastores}, {"agent", measureAgent}, {"upgrades", measureUpgrades},
-	{"commands", measureCommands}, {"upkeep", measureUpkeep},
+	{"commands", measureCommands}, {"link", measureLink}, {"upkeep", measureUpkeep},
 }
 
 func run(ctx context.Context, o options) (err error) {

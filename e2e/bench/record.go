@@ -39,6 +39,7 @@ type record struct {
 	Ways       []way
 	Upgrades   []upgrade  // in the order of the runs, the same number for each tool
 	Commands   []operated // the same
+	Link       []operated // the same
 	Upkeep     []operated // one for each size of the cluster
 
 	// The builds of hactl that these parts were measured with.

@@ -65,6 +65,7 @@ func exampleRecord() record {
 	for _, noise := range []float64{1, 1.2} {
 		r.Commands = append(r.Commands, exampleCommands(hactl, "v0.2.0", 0.6*noise*noise), exampleCommands(baseline, "v0.0.9", noise))
 	}
+	r.Link = []operated{exampleCommands(hactl, "v0.2.0", 8), exampleCommands(baseline, "v0.0.9", 10)}
 	for _, hosts := range sizes {
 		run := operated{Build: "v0.2.0", Hosts: int(hosts), Timings: map[string]timing{}}
 		for _, op := range upkeep {

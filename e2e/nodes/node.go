@@ -157,6 +157,12 @@ func (n *Node) Reconnect(ctx context.Context) error {
 	return n.lab.onNetwork(ctx, "ip", "link", "set", n.cable(), "up")
 }
 
+// LimitLink limits what the node receives to that many Mbit/s, until it is powered off.
+func (n *Node) LimitLink(ctx context.Context, megabits int) error {
+	rate := fmt.Sprint(megabits, "mbit")
+	return n.lab.onNetwork(ctx, "tc", "qdisc", "replace", "dev", n.cable(), "root", "tbf", "rate", rate, "burst", "256k", "latency", "50ms")
+}
+
 // cable returns the name of the lab's end of the node's network link. systemd-nspawn
 // chooses it; names of network interfaces have at most 15 characters.
 func (n *Node) cable() string {
