@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/internal/node/nodefiles"
 	"github.com/hactl/hactl/internal/report"
 	"github.com/hactl/hactl/phases/etcd/member"
+	"github.com/hactl/hactl/phases/health"
 )
 
 // resetter plans hactl cluster reset.
@@ -52,10 +53,22 @@ func (r *resetter) reset(h spec.Host) []step.Step {
 	return append([]step.Step{undo}, r.dropEtcdCredentials(h)...)
 }
 
-// leavesPlanes reports whether the cluster has control planes that the file does not list. Those keep their quorum only
-// if the others leave etcd in turn.
+// leavesPlanes reports whether the cluster may have control planes that the file does not list. Those keep their quorum
+// only if the others leave etcd in turn.
 func (r *resetter) leavesPlanes() bool {
-	return slices.ContainsFunc(r.unlisted(), func(name string) bool { return r.Nodes[name].ControlPlane() })
+	if slices.ContainsFunc(r.unlisted(), func(name string) bool { return r.Nodes[name].ControlPlane() }) {
+		return true
+	}
+	if !r.Stacked() {
+		return false
+	}
+	if r.State.Cluster == nil || len(r.State.Cluster.Status.Etcd.Members) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(r.State.Cluster.Status.Etcd.Members, func(m health.Member) bool {
+		_, isListed := r.HostOfMember(m)
+		return !isListed
+	})
 }
 
 // noteKept says where the data and the keys of the cluster stay.
