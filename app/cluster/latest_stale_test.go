@@ -12,7 +12,7 @@ import (
 )
 
 // storeStale has a host's timer save data that its member still has: an earlier snapshot, with the present time.
-func (s *site) storeStale(host, name, earlier string) {
+func (s *site) storeStale(host, name, earlier string, hasQuorum bool) {
 	s.Helper()
 	time.Sleep(time.Hour)
 	line, rest, _ := strings.Cut(earlier, "\n")
@@ -21,6 +21,7 @@ func (s *site) storeStale(host, name, earlier string) {
 		s.Fatal(err)
 	}
 	head.Time = time.Now().UTC()
+	head.WithoutQuorum = !hasQuorum
 	encoded, err := json.Marshal(head)
 	if err != nil {
 		s.Fatal(err)
@@ -40,7 +41,7 @@ func TestLatestIsNotFromHostsThatReturnedAfterARecovery(t *testing.T) {
 		s.storePlain("cp-3", "recovered")
 
 		s.powerOn("cp-1", "cp-2")
-		s.storeStale("cp-1", "returned", replaced)
+		s.storeStale("cp-1", "returned", replaced, true)
 		s.in.Lost = []string{"cp-1", "cp-2"}
 		s.recover(cluster.Snapshot{}).exits(0)
 		s.allHave(planes, "before since")
@@ -60,7 +61,7 @@ func TestLatestIsNotFromAMemberThatWasCutOff(t *testing.T) {
 		behind := s.PlainSnapshot()
 		s.Write("cp-1", " to friday")
 		s.storePlain("cp-1", "majority")
-		s.storeStale("cp-3", "cut-off", behind)
+		s.storeStale("cp-3", "cut-off", behind, false)
 
 		s.in.AllowDataLoss = true
 		s.recover(latest).exits(0, "the data comes from majority")

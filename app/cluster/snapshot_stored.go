@@ -129,7 +129,7 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 	}
 	matches := func(stored StoredSnapshot) bool {
 		isGivenUp := strings.HasPrefix(stored.Name, plan.GivenUpPrefix) || restores.HasGivenUp(stored.ClusterID, stored.Time)
-		isBackup := stored.KubernetesVersion != "" && !isGivenUp
+		isBackup := stored.KubernetesVersion != "" && !isGivenUp && !list.surpasses(stored)
 		return stored.Name == name || name == Latest && isBackup
 	}
 	i := slices.IndexFunc(list.Snapshots, matches)
@@ -156,6 +156,15 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 		fixes[1] = "or read the bucket on your machine, with hactl etcd snapshot list and copy: hactl help etcd-snapshots.md"
 	}
 	return nil, faults.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why, fixes...)
+}
+
+// surpasses reports whether a snapshot is from a member that was cut off, while the others have saved later writes. The CA
+// tells its cluster from an earlier one on the same hosts, whose etcd had the same ID.
+func (r *Snapshots) surpasses(stale StoredSnapshot) bool {
+	return stale.WithoutQuorum && slices.ContainsFunc(r.Snapshots, func(other StoredSnapshot) bool {
+		isSameCluster := other.ClusterID == stale.ClusterID && other.CACertHash == stale.CACertHash
+		return isSameCluster && other.Revision > stale.Revision
+	})
 }
 
 // readLineage returns the records of the recoveries that have made the hosts' data. If no member has data, as with

@@ -179,3 +179,21 @@ func TestSaveOwnMemberRefused(t *testing.T) {
 		t.Errorf("with a foreign unit: %+v", x)
 	}
 }
+
+func TestSnapshotRecordsAMissingQuorum(t *testing.T) {
+	m := newOwnMember(t)
+	m.hold(t)
+	own := etcd.Member{ID: m.Member, Name: "etcd-1", ClientURLs: []string{"https://10.0.0.31:2379"}}
+	for _, isCutOff := range []bool{false, true} {
+		side := clusterOf(m.Cluster, own, etcd.Member{ID: 2, Name: "etcd-2"})
+		if isCutOff {
+			side.Members[1].Err = etcd.ErrUnreachable
+		}
+		synctest.Test(t, func(t *testing.T) {
+			r, err := saveOwn(m.machine(t), answering{[]etcd.Report{side}, map[string][]byte{own.ClientURLs[0]: m.database}})
+			if err != nil || r.WithoutQuorum != isCutOff {
+				t.Errorf("cut off: %t; saved %+v, %v", isCutOff, r, err)
+			}
+		})
+	}
+}

@@ -17,8 +17,39 @@ func (list Records) WithoutDatabaseRestores() Records {
 	})
 }
 
-// HasGivenUp reports whether the restores of a lineage have given up the data that a cluster had at some time.
+// HasGivenUp reports whether the recoveries of a lineage have given up the data that a cluster had at some time.
 func (list Records) HasGivenUp(id string, at time.Time) bool {
+	return list.isOutlived(id, at) || list.isRolledBack(id, at)
+}
+
+// isOutlived reports whether a cluster had parted by then from the one that replaces it, as when lost hosts return.
+func (list Records) isOutlived(id string, at time.Time) bool {
+	for i, r := range slices.Backward(list) {
+		if r.ClusterID == id {
+			return false
+		}
+		if slices.Contains(r.Replaces, id) {
+			return at.After(list[:i].parting(id, r))
+		}
+	}
+	return false
+}
+
+// parting returns since when a cluster has had other data than the one that replaces it. That is earlier than the
+// replacement if this has only chosen a side of a split.
+func (list Records) parting(id string, replacement RecoveryRecord) time.Time {
+	for _, r := range list {
+		hasLeftIt := r.ClusterID == replacement.ClusterID && slices.Contains(r.Replaces, id)
+		hasMadeIt := r.ClusterID == id && slices.Contains(r.Replaces, replacement.ClusterID)
+		if hasLeftIt || hasMadeIt {
+			return r.Time
+		}
+	}
+	return replacement.Time
+}
+
+// isRolledBack reports whether a restore has gone back to an earlier time, and has not been undone.
+func (list Records) isRolledBack(id string, at time.Time) bool {
 	var restored time.Time
 	for _, r := range slices.Backward(list) {
 		isUndone := !restored.IsZero() && r.Time.After(restored)

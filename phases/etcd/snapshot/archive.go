@@ -62,6 +62,8 @@ type Head struct {
 	Keys              int    `json:"keys"`
 	EtcdVersion       string `json:"etcdVersion"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	// WithoutQuorum says that its member may have been cut off, so that the data can be much older than Time.
+	WithoutQuorum bool `json:"withoutQuorum,omitempty"`
 	// Keyless says that hactl has saved it by default, and removes it in time. EncryptionKey is then the name of the key
 	// that encrypted its Secrets, if one did.
 	Keyless       bool   `json:"keyless,omitempty"`

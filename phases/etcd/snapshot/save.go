@@ -100,7 +100,8 @@ func copyDatabase(ctx context.Context, t *Save) error {
 	if err != nil || len(members) == 0 {
 		return noDatabase(err)
 	}
-	if !r.HasQuorum() {
+	t.Head.WithoutQuorum = !r.HasQuorum()
+	if t.Head.WithoutQuorum {
 		workflow.Warn(ctx, "etcd has no quorum: the snapshot may lack the latest writes")
 	}
 	t.Head.Format, t.Head.Encrypted, t.Head.Time = format, t.Lock != nil, t.Now().UTC().Truncate(time.Millisecond)
