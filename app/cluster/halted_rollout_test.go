@@ -3,17 +3,13 @@ package cluster_test
 import (
 	"strings"
 	"testing"
-
-	"github.com/hactl/hactl/phases/upgrade/rollout"
 )
 
-// Each node's renewal timer applies the stored configuration within a day, with no waves and no check. So stopping the
-// run spares the other workers only if the cluster no longer offers it to them.
+// Each node's timer applies a signed configuration within a day, with no waves and no check.
 func TestConfigurationThatBreaksAWorkerIsNotLeftToTheTimers(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.addWorkers(3)
 		s.apply().exits(0)
-		before := *s.Config
 		var victim string
 		s.After = func(change string) {
 			host, _, _ := strings.Cut(change, ": ")
@@ -26,15 +22,8 @@ func TestConfigurationThatBreaksAWorkerIsNotLeftToTheTimers(t *testing.T) {
 		if seen := s.apply(); seen.code == 0 || victim == "" {
 			s.Fatalf("the run has not stopped at a worker:\n%s", seen.text)
 		}
-
-		harmful, err := rollout.Compare(&before, s.Config)
-		if err != nil {
-			s.Fatal(err)
-		}
-		for name, n := range s.Nodes {
-			if name != victim && n.Outdated && len(harmful) > 0 {
-				s.Errorf("the timer of %s will apply the configuration that has broken %s", name, victim)
-			}
+		if s.IsSigned {
+			s.Errorf("the timers will apply the configuration that has broken %s", victim)
 		}
 	})
 }

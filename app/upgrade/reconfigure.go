@@ -32,6 +32,8 @@ type ReconfigureInput struct {
 	// Kubeconfig is an administrator's file; "" means this node's.
 	Kubeconfig      string
 	IgnorePreflight []string
+	// Unsigned keeps the timers of the other nodes from following a change that begins here.
+	Unsigned bool
 }
 
 // ApplyInput is what Apply needs from its caller.
@@ -155,6 +157,7 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 	}
 	s.rollout.From, s.rollout.To = change.from, change.to
 	s.rollout.Server, s.rollout.Forget = change.server, change.forget
+	s.rollout.Unsigned = in.Unsigned
 	s.Preflight.Extra = append(s.Preflight.Extra, changeChecks(x.m, s.config, change)...)
 	s.Preflight.Extra = append(s.Preflight.Extra, addons.AdmissionCheck(&s.addons), x.effectCheck(&s.common, change))
 	if err := x.readAddons(ctx, &s.common); err != nil {

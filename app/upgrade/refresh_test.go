@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/kube"
@@ -126,6 +127,25 @@ func TestFollowOnlySigned(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The signature of the change before does not cover it either.
+func TestTimerLeavesAnUnsignedChange(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.missed("1")
+		docs, err := kubeadm.LoadShared("file", []byte(verbosity("2")))
+		p.must(err)
+		in := ApplyInput{Given: &docs.Init.Cluster, Kinds: docs.Kinds}
+		in.AllowOutage = true
+		in.Unsigned = true
+		_, err = Apply(t.Context(), p.app, in, func(string) {}, p.notify)
+		p.must(err)
+		p.Gone(rollout.AppliedFile)
+		p.annotate("unknown")
+		if rolloutDue(t.Context(), p.app, silent()) {
+			t.Error("the timer would apply the change")
+		}
+	})
 }
 
 // A rollout without a signature, as a previous release left it, gets one from the same apply.

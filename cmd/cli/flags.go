@@ -272,6 +272,7 @@ var nodeFlags = map[string]flag{
 	"token-ttl":                            {usage: "lifetime of the token; 0 means that it never expires", value: config.DefaultTokenTTL},
 	"ttl":                                  {usage: "lifetime of the token; 0 means that it never expires", value: config.DefaultTokenTTL, typed: true},
 	"unicast":                              {usage: "let the hosts send VRRP messages to each other only, for networks without multicast"},
+	"unsigned":                             {usage: "do not sign the change, so that the timers of the other nodes do not apply it", typed: true},
 	"upload-certs":                         {usage: "store the encrypted certificates in the cluster for two hours, so that further control planes can join; the result, also in JSON, then contains the key that decrypts them"},
 	"usages":                               {usage: "what the token can be used for", value: []string{"signing", "authentication"}, typed: true},
 	"v":                                    {usage: "with 1 or more, status shows all details, and the plans of hactl cluster their commands", short: "v"},

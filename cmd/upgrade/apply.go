@@ -79,7 +79,7 @@ func NewApply(h *cli.Program) *cobra.Command {
 	}
 	cli.Required(c, &file, "config of apply")
 	reconfigureFlags(c.Flags(), &in.ReconfigureInput)
-	cli.Describe(c.Flags(), cli.Vars{"move-etcd": &in.MoveEtcd})
+	cli.Describe(c.Flags(), cli.Vars{"move-etcd": &in.MoveEtcd, "unsigned": &in.Unsigned})
 	return c
 }
 
@@ -169,7 +169,7 @@ func newEndpointSet(h *cli.Program) *cobra.Command {
 		}),
 	}
 	virtual.Register(c.Flags())
-	cli.Describe(c.Flags(), cli.Vars{"forget-old": &in.ForgetOld})
+	cli.Describe(c.Flags(), cli.Vars{"forget-old": &in.ForgetOld, "unsigned": &in.Unsigned})
 	reconfigureFlags(c.Flags(), &in.ReconfigureInput)
 	return c
 }

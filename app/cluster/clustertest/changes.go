@@ -112,6 +112,7 @@ func (p *process) beginRollout() error {
 	for _, n := range p.Nodes {
 		n.Outdated = true
 	}
+	p.IsSigned = !p.has("--unsigned")
 	return p.refresh()
 }
 

@@ -30,7 +30,9 @@ type World struct {
 	Machines  map[string]*Machine // by name
 	// Config is nil until there is a cluster.
 	Config *config.Cluster
-	Nodes  map[string]*Node
+	// IsSigned says that the timers of outdated nodes would apply Config.
+	IsSigned bool
+	Nodes    map[string]*Node
 	// Members are those of etcd, stacked or not.
 	Members map[string]bool
 	// Data stands for what they have stored. Snapshots and recoveries carry it; see DataOf.

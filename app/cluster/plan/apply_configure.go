@@ -29,6 +29,12 @@ func (a *applier) refresh(h spec.Host) step.Step {
 	return a.reconfigure(h, "node", "refresh").Also(step.FollowsEndpoint)
 }
 
+// beginRollout returns the step in which the lead changes the cluster's configuration. The change stays unsigned, because
+// the nodes' timers would spread it without waves and checks, even after this run has stopped at a node that it breaks.
+func (a *applier) beginRollout(args ...string) step.Step {
+	return a.reconfigure(a.lead, args...).With("--unsigned")
+}
+
 // configurer adds the stages that take the nodes to the file's configuration.
 type configurer struct {
 	*applier
@@ -98,7 +104,7 @@ func (c *configurer) rollOut(from, to *config.Cluster) bool {
 	if isFirst && failover.LevelOf(from) == failover.Kubelets && failover.LevelOf(to) != failover.Kubelets {
 		c.finishRollout()
 	}
-	apply := c.reconfigure(c.lead, args...).Also(effects...).Muting(nodeinfo.WarnEncryptionOff)
+	apply := c.beginRollout(args...).Also(effects...).Muting(nodeinfo.WarnEncryptionOff)
 	c.addRollout(from, to, changes, apply)
 	return true
 }

@@ -74,7 +74,7 @@ func (a *applier) checkUnlistedPlanes(isNeeded bool, what string) {
 // addMove adds the stages in which the control planes get ready for the file's endpoint, and then all nodes use it.
 func (a *applier) addMove(before *config.Cluster, args []string) {
 	stage, reason := "name endpoint", "its certificate needs the new endpoint's name"
-	set := a.reconfigure(a.lead, args...).Also(step.NeedsEndpoint, step.AffectsPods)
+	set := a.beginRollout(args...).Also(step.NeedsEndpoint, step.AffectsPods)
 	refresh := a.refresh
 	if before.ControlPlaneEndpoint.Host == a.Spec.Cluster.ControlPlaneEndpoint.Host {
 		stage, reason = "add port", "it must be ready for the new port"
@@ -101,7 +101,7 @@ func (a *applier) finishMove(behind []spec.Host) {
 	if c.Status.Rollout.Server == "" || !slices.ContainsFunc(behind, isPlane) {
 		return
 	}
-	set := a.reconfigure(a.lead, "endpoint", "set", a.EndpointOf(c.Config).String()).Also(step.FollowsEndpoint, step.AffectsPods)
+	set := a.beginRollout("endpoint", "set", a.EndpointOf(c.Config).String()).Also(step.FollowsEndpoint, step.AffectsPods)
 	a.add(step.Stage{Name: "move endpoint", Pace: step.Rolling}, task(a.lead, "an earlier run may not have finished that", set))
 }
 

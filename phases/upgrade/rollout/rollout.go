@@ -152,6 +152,8 @@ type Task struct {
 	Server   string
 	// Forget forgets Rollout.Server.
 	Forget bool
+	// Unsigned skips SignPhase.
+	Unsigned bool
 	// Signed is the time up to which signed rollouts are outdated once this node has Config.
 	Signed time.Time
 }

@@ -129,8 +129,13 @@ func SignPhase() workflow.Phase[Signing] {
 	return workflow.Phase[Signing]{
 		Name: "sign", Title: "sign the change of the configuration", Hidden: true,
 		Writes: []string{"ConfigMap kube-system/" + objectName},
-		Skip:   func(t *Signing) string { return t.imagined() },
-		Apply:  signPublished,
+		Skip: func(t *Signing) string {
+			if t.Unsigned {
+				return "no timer is to apply the change"
+			}
+			return t.imagined()
+		},
+		Apply: signPublished,
 	}
 }
 
