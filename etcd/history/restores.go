@@ -39,7 +39,9 @@ func (list Records) isOutlived(id string, at time.Time) bool {
 // replacement if this has only chosen a side of a split.
 func (list Records) parting(id string, replacement RecoveryRecord) time.Time {
 	for _, r := range list {
-		hasLeftIt := r.ClusterID == replacement.ClusterID && slices.Contains(r.Replaces, id)
+		isRebuilt := r.Member != "" && r.Member == replacement.Member && slices.Contains(replacement.Replaces, r.ClusterID)
+		isKept := r.ClusterID == replacement.ClusterID || isRebuilt
+		hasLeftIt := isKept && slices.Contains(r.Replaces, id)
 		hasMadeIt := r.ClusterID == id && slices.Contains(r.Replaces, replacement.ClusterID)
 		if hasLeftIt || hasMadeIt {
 			return r.Time

@@ -10,6 +10,12 @@ func TestHasGivenUp(t *testing.T) {
 		r.SnapshotTime = day(toDay)
 		return r
 	}
+	rebuild := func(id, member string, onDay int, replaces ...string) RecoveryRecord {
+		r := made(id, onDay, replaces...)
+		r.Member = member
+		return r
+	}
+	first := rebuild("b", "cp-3", 10, "a")
 	back := restore("b", 10, 3, "a")
 	sql := Records{DatabaseRestore(day(3), day(10))}
 	for _, c := range []struct {
@@ -25,7 +31,8 @@ func TestHasGivenUp(t *testing.T) {
 		{reason: "the new data, by a clock that is behind", list: Records{back}, id: "b", day: 9},
 		{reason: "before a lost quorum", list: Records{made("b", 10, "a")}, id: "a", day: 5},
 		{reason: "lost hosts have returned", list: Records{made("b", 10, "a")}, id: "a", day: 11, want: true},
-		{reason: "their side may have been kept", list: Records{made("b", 10, "a"), made("c", 20, "a", "b")}, id: "a", day: 11},
+		{reason: "their side may have been kept", list: Records{first, rebuild("c", "cp-1", 20, "a", "b")}, id: "a", day: 11},
+		{reason: "the other side is rebuilt", list: Records{first, rebuild("c", "cp-3", 20, "a", "b")}, id: "a", day: 11, want: true},
 		{reason: "their side is given up again", list: Records{made("b", 10, "a"), made("b", 20, "a")}, id: "a", day: 11, want: true},
 		{reason: "from before that split", list: Records{made("b", 10, "a"), made("b", 20, "a")}, id: "a", day: 9},
 		{reason: "their side is chosen", list: Records{made("b", 10, "a"), made("a", 20, "b")}, id: "a", day: 11},
