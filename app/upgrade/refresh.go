@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/port/wait"
 	"github.com/hactl/hactl/internal/workflow"
 	"github.com/hactl/hactl/phases/upgrade/rollout"
@@ -31,9 +32,9 @@ func Refresh(ctx context.Context, a *app.App, in ReconfigureInput, title func(st
 	if err != nil {
 		return r, err
 	}
-	x.updateServices(ctx)
 	mayResume := unreadable != nil || len(begun) > 0
-	r.Untouched = !in.DryRun && !mayResume && x.hasOnlyFollowed()
+	r.Untouched = !in.DryRun && !mayResume && x.hasOnlyFollowed() && x.hasCurrentServices(ctx)
+	x.updateServices(ctx)
 	return r, nil
 }
 
@@ -49,10 +50,17 @@ func (x *session) hasOnlyFollowed() bool {
 	return slices.Contains(x.worked, followed) && !hasChanged
 }
 
+// hasCurrentServices reports whether no service gets another hactl. The kubelet may depend on one, the local balancer.
+func (x *session) hasCurrentServices(ctx context.Context) bool {
+	own, err := units.ListOwn(ctx, x.m.Host)
+	runsCopy := slices.ContainsFunc(own, func(o units.Own) bool { return o.Program == units.Program })
+	return err == nil && (!runsCopy || units.ProgramIsCurrent(ctx, x.m.Host))
+}
+
 // updateServices gives the services the hactl that has just changed this node, so that no timer
 // of an older one acts on its files.
 func (x *session) updateServices(ctx context.Context) {
-	if err := x.m.UpdateServices(ctx, x.notingWork(app.OnlyWarnings(x.notify))); err != nil {
+	if err := x.m.UpdateServices(ctx, app.OnlyWarnings(x.notify)); err != nil {
 		x.notify(x.m.Warning("the services are not updated: " + err.Error() + "; run: hactl services update"))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/faults"
+	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/port/host"
 	"github.com/hactl/hactl/internal/port/kube"
 	"github.com/hactl/hactl/phases/upgrade/rollout"
@@ -44,6 +45,23 @@ func (p *plane) annotate(id string) {
 
 func (p *plane) follow() error { return Follow(p.T.Context(), p.app, p.notify) }
 
+// copyHactl lets the timers run a copy of hactl, as on a real node. The node has yet to follow.
+func (p *plane) copyHactl() {
+	const installed = "/usr/local/bin/hactl"
+	p.File(installed, "hactl", 0o755)
+	p.File("/proc/self/exe", "hactl", 0o755)
+	p.Host.Handle("readlink", func([]string) ([]byte, error) { return []byte(installed + "\n"), nil })
+	p.app.Executable = func() (string, error) { return units.Program, nil }
+	services, err := units.ListOwn(p.T.Context(), p.Host)
+	p.must(err)
+	for _, s := range services {
+		p.edit(units.Dir+s.Name, s.Program, units.Program)
+	}
+	_, err = Refresh(p.T.Context(), p.app, ReconfigureInput{AllowOutage: true}, func(string) {}, p.notify)
+	p.must(err)
+	p.annotate("unknown")
+}
+
 func TestRefreshOfAWorkerSaysWhenItHasTouchedNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(*plane)
@@ -53,6 +71,11 @@ func TestRefreshOfAWorkerSaysWhenItHasTouchedNothing(t *testing.T) {
 		"FilesAreOld": {prepare: func(p *plane) {
 			p.annotate("unknown")
 			p.editConfigMap("kubelet-config", "kubelet", "maxPods: 50", "maxPods: 51")
+		}},
+		"TimerHasThisHactl": {prepare: func(p *plane) { p.copyHactl() }, want: true},
+		"TimerHasAnotherHactl": {prepare: func(p *plane) {
+			p.copyHactl()
+			p.File(units.Program, "an earlier hactl", 0o755)
 		}},
 		"FollowedEarlier": {prepare: func(*plane) {}},
 		"Interrupted": {prepare: func(p *plane) {
