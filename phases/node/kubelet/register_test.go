@@ -10,29 +10,14 @@ import (
 	"github.com/hactl/hactl/internal/port/host/hosttest"
 )
 
-func TestUntilTry(t *testing.T) {
-	for _, c := range []struct{ age, want time.Duration }{
-		{0, 100 * time.Millisecond},
-		{100 * time.Millisecond, 200 * time.Millisecond},
-		{time.Second, 500 * time.Millisecond},
-		{6200 * time.Millisecond, 100 * time.Millisecond},
-		{6300 * time.Millisecond, 6400 * time.Millisecond},
-		{12700 * time.Millisecond, 7 * time.Second},
-		{time.Hour, 3700 * time.Millisecond},
-	} {
-		if got := untilTry(c.age); got != c.want {
-			t.Errorf("a kubelet of %s tries again after %s, want %s", c.age, got, c.want)
-		}
-	}
-}
-
 func TestHurryRegistration(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		age    time.Duration // 0: not started by this run
 		want   bool
 	}{
-		"Soon":  {"the next try is near", 6 * time.Second, false},
+		"Soon":  {"the next try is near", 3 * time.Second, false},
+		"Pods":  {"it registers at once, but may list its pods only in 13 s", 12500 * time.Millisecond, true},
 		"Late":  {"the next try is 6 s away", 6500 * time.Millisecond, true},
 		"Older": {"nothing tells when it tries", 0, true},
 	}
