@@ -29,8 +29,10 @@ const (
 	// doubtLimit is how long a new finding may be stale. A kubelet pauses for up to a minute before it notices that the
 	// API is back, and a load balancer takes half of that to follow.
 	doubtLimit = 90 * time.Second
-	// lookPause is the time between two diagnoses, each of which asks all hosts.
-	lookPause = 5 * time.Second
+	// lookPause is the time between two diagnoses, each of which asks all hosts. Within the first of these pauses, when
+	// most pods finish their start, it is only earlyPause.
+	lookPause  = 5 * time.Second
+	earlyPause = time.Second
 
 	seeStatus = "; see: hactl cluster status"
 )
@@ -120,10 +122,14 @@ func (in Input) end(ctx context.Context, f *fleet.Fleet, e ending) (*outcome, er
 			w.last = awaited
 			f.Notify(Event{Kind: workflow.Progress, Host: in.Spec.Present(spec.ControlPlane)[0].Name, Reason: "waiting: " + awaited})
 		}
+		pause := lookPause
+		if time.Since(w.began) < lookPause {
+			pause = earlyPause
+		}
 		select {
 		case <-ctx.Done():
 			return nil, e.interrupted(w.last)
-		case <-time.After(lookPause):
+		case <-time.After(pause):
 		}
 	}
 }
