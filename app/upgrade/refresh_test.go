@@ -51,14 +51,10 @@ func (p *plane) copyHactl() {
 	p.File(installed, "hactl", 0o755)
 	p.File("/proc/self/exe", "hactl", 0o755)
 	p.Host.Handle("readlink", func([]string) ([]byte, error) { return []byte(installed + "\n"), nil })
+	p.Host.Handle(units.Program, func([]string) ([]byte, error) { return nil, nil })
+	p.Host.SetService("hactl-update.path", host.ServiceStatus{Exists: true})
 	p.app.Executable = func() (string, error) { return units.Program, nil }
-	services, err := units.ListOwn(p.T.Context(), p.Host)
-	p.must(err)
-	for _, s := range services {
-		p.edit(units.Dir+s.Name, s.Program, units.Program)
-	}
-	_, err = Refresh(p.T.Context(), p.app, ReconfigureInput{AllowOutage: true}, func(string) {}, p.notify)
-	p.must(err)
+	p.must(p.app.RunOnServices(p.T.Context(), units.UpdatePhase(), apptest.Silent))
 	p.annotate("unknown")
 }
 
