@@ -98,8 +98,8 @@ func runAgain(t *testing.T, lab *nodes.Lab, n *nodes.Node, flags []string) {
 		t.Errorf("/readyz answers %q", got)
 	}
 	files(t, n)
-	if left := must(t, n, "find", "/", "-xdev", "-name", "*.hactl-*"); left != "" {
-		t.Errorf("found half-written files: %s", left)
+	if err := n.CheckLeftovers(t.Context(), "/"); err != nil {
+		t.Error(err)
 	}
 	var r initResult
 	result(t, o.stdout, &r)

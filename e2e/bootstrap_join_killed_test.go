@@ -145,8 +145,8 @@ func (k *killing) checkJoined(t *testing.T) {
 	if got := kubectl(t, k.node, "--server", own, "get", "--raw", "/readyz"); got != "ok" {
 		t.Errorf("/readyz answers %q", got)
 	}
-	if left := must(t, k.node, "find", "/", "-xdev", "-name", "*.hactl-*"); left != "" {
-		t.Errorf("found half-written files: %s", left)
+	if err := k.node.CheckLeftovers(t.Context(), "/"); err != nil {
+		t.Error(err)
 	}
 	node := kubectl(t, cp, "get", "node", k.node.Name(), "-o", "jsonpath={.metadata.labels}{.spec.taints}")
 	if !strings.Contains(node, "node-role.kubernetes.io/control-plane") || !strings.Contains(node, "NoSchedule") {

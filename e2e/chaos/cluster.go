@@ -249,10 +249,7 @@ func (o outcome) checkLeftovers(ctx context.Context, n *nodes.Node) error {
 	if o.code != 0 {
 		return nil
 	}
-	r, err := n.Run(ctx, "find", "/etc", "/var/lib/kubelet", "/var/lib/hactl", "/opt", "-xdev", "-name", "*.hactl-*")
-	if left := strings.TrimSpace(string(r.Stdout)); left != "" {
-		return errors.New(n.Name() + ": found half-written files: " + left)
-	}
+	err := n.CheckLeftovers(ctx, "/etc", "/var/lib/kubelet", "/var/lib/hactl", "/opt")
 	var exit *nodes.ExitError
 	if errors.As(err, &exit) {
 		return nil // one of the directories does not exist
