@@ -68,3 +68,34 @@ func TestLatestIsNotFromAMemberThatWasCutOff(t *testing.T) {
 		s.allHave(planes, "monday to friday")
 	})
 }
+
+// The later writes that made it look stale are given up.
+func TestLatestIsARestoredSnapshotThatLackedAQuorum(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.Data = "monday"
+		s.storePlain("cp-1", "first")
+		s.Write("cp-1", " tuesday")
+		s.storeStale("cp-3", "second", s.PlainSnapshot(), false)
+		s.Write("cp-1", " mistake")
+		s.storePlain("cp-1", "third")
+
+		s.in.AllowDataLoss = true
+		s.recover(cluster.Snapshot{File: "second"}).exits(0)
+		s.recover(latest).exits(0, "the data comes from second")
+	})
+}
+
+// The hosts still have the records of a destroyed cluster, in which the ID of the new etcd was replaced.
+func TestLatestIsOfTheClusterThatWasCreatedAgain(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		withFirstID := s.PlainSnapshot()
+		s.recoverOnThird()
+		s.storePlain("cp-3", "destroyed")
+		s.storeStale("cp-3", "new", withFirstID, true)
+		s.Machines["cp-3"].Etcd.ClusterID = ""
+
+		s.fetch(cluster.Latest, cluster.SaveOptions{Plain: true}).exits(0, "/new")
+	})
+}

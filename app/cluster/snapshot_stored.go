@@ -123,15 +123,11 @@ func listSnapshots(ctx context.Context, f *fleet.Fleet, s *Spec) *Snapshots {
 // findSnapshot returns the one with a name, or Latest.
 func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*StoredSnapshot, error) {
 	list := listSnapshots(ctx, f, s)
-	var restores history.Records
+	var backups []StoredSnapshot
 	if name == Latest {
-		restores = readLineage(ctx, f)
+		backups = backupsAmong(ctx, f, list.Snapshots)
 	}
-	matches := func(stored StoredSnapshot) bool {
-		isGivenUp := strings.HasPrefix(stored.Name, plan.GivenUpPrefix) || restores.HasGivenUp(stored.ClusterID, stored.Time)
-		isBackup := stored.KubernetesVersion != "" && !isGivenUp && !list.surpasses(stored)
-		return stored.Name == name || name == Latest && isBackup
-	}
+	matches := func(stored StoredSnapshot) bool { return stored.Name == name || slices.Contains(backups, stored) }
 	i := slices.IndexFunc(list.Snapshots, matches)
 	if name == Latest {
 		timely := slices.IndexFunc(list.Snapshots, func(s StoredSnapshot) bool { return matches(s) && !isPostdated(ctx, f, s) })
@@ -158,18 +154,29 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 	return nil, faults.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why, fixes...)
 }
 
-// surpasses reports whether a snapshot is from a member that was cut off, while the others have saved later writes. The CA
-// tells its cluster from an earlier one on the same hosts, whose etcd had the same ID.
-func (r *Snapshots) surpasses(stale StoredSnapshot) bool {
-	return stale.WithoutQuorum && slices.ContainsFunc(r.Snapshots, func(other StoredSnapshot) bool {
-		isSameCluster := other.ClusterID == stale.ClusterID && other.CACertHash == stale.CACertHash
-		return isSameCluster && other.Revision > stale.Revision
+// backupsAmong returns the snapshots that Latest may name.
+func backupsAmong(ctx context.Context, f *fleet.Fleet, all []StoredSnapshot) []StoredSnapshot {
+	lineage, hasData := readLineage(ctx, f)
+	kept := slices.DeleteFunc(slices.Clone(all), func(s StoredSnapshot) bool {
+		// Without data, the records may be those of an earlier cluster on the same hosts, whose etcd had the same ID.
+		isOutlived := hasData && lineage.IsOutlived(s.ClusterID, s.Time)
+		isGivenUp := strings.HasPrefix(s.Name, plan.GivenUpPrefix) || lineage.HasGivenUp(s.ClusterID, s.Time)
+		return s.KubernetesVersion == "" || isGivenUp || isOutlived
+	})
+	return slices.DeleteFunc(slices.Clone(kept), func(s StoredSnapshot) bool { return s.isStaleAmong(kept) })
+}
+
+// isStaleAmong reports whether a snapshot is from a member that was cut off, while the others have saved later writes.
+func (s *StoredSnapshot) isStaleAmong(others []StoredSnapshot) bool {
+	return s.WithoutQuorum && slices.ContainsFunc(others, func(other StoredSnapshot) bool {
+		isSameCluster := other.ClusterID == s.ClusterID && other.CACertHash == s.CACertHash
+		return isSameCluster && other.Revision > s.Revision
 	})
 }
 
 // readLineage returns the records of the recoveries that have made the hosts' data. If no member has data, as with
 // SQL, the last record names the cluster.
-func readLineage(ctx context.Context, f *fleet.Fleet) (lineage history.Records) {
+func readLineage(ctx context.Context, f *fleet.Fleet) (lineage history.Records, hasData bool) {
 	var mu sync.Mutex
 	var all history.Records
 	var ids []string
@@ -188,12 +195,12 @@ func readLineage(ctx context.Context, f *fleet.Fleet) (lineage history.Records) 
 		}
 	})
 	if len(ids) == 0 && len(all) > 0 {
-		return all.Lineage(all[len(all)-1].ClusterID)
+		return all.Lineage(all[len(all)-1].ClusterID), false
 	}
 	for _, id := range ids {
 		lineage = lineage.With(all.Lineage(id)...)
 	}
-	return lineage
+	return lineage, len(ids) > 0
 }
 
 // isPostdated reports whether the time of a snapshot has yet to come, both here and on its host.

@@ -17,15 +17,10 @@ func (list Records) WithoutDatabaseRestores() Records {
 	})
 }
 
-// HasGivenUp reports whether the recoveries of a lineage have given up the data that a cluster had at some time.
-func (list Records) HasGivenUp(id string, at time.Time) bool {
-	return list.isOutlived(id, at) || list.isRolledBack(id, at)
-}
-
-// isOutlived reports whether a cluster had parted by then from the one that replaces it, as when lost hosts return.
-func (list Records) isOutlived(id string, at time.Time) bool {
+// IsOutlived reports whether a cluster had parted by then from the one that replaces it, as when lost hosts return.
+func (list Records) IsOutlived(id string, at time.Time) bool {
 	for i, r := range slices.Backward(list) {
-		if r.ClusterID == id {
+		if r.ClusterID == id || r.SnapshotTime.Equal(at) {
 			return false
 		}
 		if slices.Contains(r.Replaces, id) {
@@ -50,8 +45,8 @@ func (list Records) parting(id string, replacement RecoveryRecord) time.Time {
 	return replacement.Time
 }
 
-// isRolledBack reports whether a restore has gone back to an earlier time, and has not been undone.
-func (list Records) isRolledBack(id string, at time.Time) bool {
+// HasGivenUp reports whether the restores of a lineage have given up the data that a cluster had at some time.
+func (list Records) HasGivenUp(id string, at time.Time) bool {
 	var restored time.Time
 	for _, r := range slices.Backward(list) {
 		isUndone := !restored.IsZero() && r.Time.After(restored)

@@ -37,13 +37,14 @@ func TestHasGivenUp(t *testing.T) {
 		{reason: "from before that split", list: Records{made("b", 10, "a"), made("b", 20, "a")}, id: "a", day: 9},
 		{reason: "their side is chosen", list: Records{made("b", 10, "a"), made("a", 20, "b")}, id: "a", day: 11},
 		{reason: "the side that is not chosen", list: Records{made("b", 10, "a"), made("a", 20, "b")}, id: "b", day: 11, want: true},
+		{reason: "their snapshot is restored", list: Records{first, restore("c", 20, 11, "b")}, id: "a", day: 11},
 		{reason: "the restore is undone", list: Records{back, restore("c", 20, 9, "a", "b")}, id: "a", day: 5},
 		{reason: "between a restore and its undoing", list: Records{back, restore("c", 20, 9, "a", "b")}, id: "b", day: 15, want: true},
 		{reason: "given up by the first of two", list: Records{back, restore("c", 20, 15, "b")}, id: "a", day: 5, want: true},
 		{reason: "given up in SQL", list: sql, id: DatabaseID, day: 5, want: true},
 		{reason: "the new data in SQL", list: sql, id: DatabaseID, day: 11},
 	} {
-		if got := c.list.HasGivenUp(c.id, day(c.day)); got != c.want {
+		if got := c.list.HasGivenUp(c.id, day(c.day)) || c.list.IsOutlived(c.id, day(c.day)); got != c.want {
 			t.Errorf("%s: %t", c.reason, got)
 		}
 	}
