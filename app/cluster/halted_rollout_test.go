@@ -27,3 +27,14 @@ func TestConfigurationThatBreaksAWorkerIsNotLeftToTheTimers(t *testing.T) {
 		}
 	})
 }
+
+func TestMovedEndpointNamesTheNodesThatNoTimerWillMove(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.addWorkers(2)
+		s.apply().exits(0)
+		s.file = withoutLine(s.file, "name: worker-1,")
+		s.Names["api.example.com"] = "10.0.0.100"
+		s.edit("controlPlaneEndpoint: 10.0.0.100", "controlPlaneEndpoint: api.example.com")
+		s.apply().exits(0, "the new endpoint does not reach worker-1", "hactl node refresh")
+	})
+}

@@ -125,7 +125,7 @@ func rolloutDue(ctx context.Context, a *app.App, out output) bool {
 	due, err := x.due(ctx, p)
 	if err != nil {
 		out.notify(m.Warning("this node does not follow the cluster's configuration: " + err.Error() +
-			"; with a cluster file, apply that again; otherwise check it with hactl diff, then run: hactl node refresh"))
+			"; if a cluster file lists this node, apply that again; otherwise check it with hactl diff, then run: hactl node refresh"))
 	}
 	return due
 }

@@ -91,6 +91,7 @@ func (a *applier) addMove(before *config.Cluster, args []string) {
 	a.add(step.Stage{Name: "move endpoint", Pace: step.Rolling},
 		task(a.lead, "the file has another endpoint", set.Also(step.MovesEndpoint, step.FollowsEndpoint).Changing(moved)))
 	a.roll("refresh", "it uses the previous endpoint", a.followers(spec.ControlPlane, spec.Worker), refresh)
+	a.leaveBehind("the new endpoint", "hactl node refresh")
 }
 
 // finishMove repeats the last command of a move that may have been interrupted on a control plane. Only that command
