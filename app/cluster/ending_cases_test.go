@@ -186,7 +186,7 @@ func TestHostThatFallsSilentInTheEndingFailsTheRunUnlessItReturns(t *testing.T) 
 					return
 				}
 				status.Starting = []string{"coredns-1"}
-				time.AfterFunc(time.Second, func() { s.Meanwhile(func() { s.powerOff("worker-1") }) })
+				time.AfterFunc(time.Millisecond, func() { s.Meanwhile(func() { s.powerOff("worker-1") }) }) // before the next look
 				if returns {
 					time.AfterFunc(30*time.Second, func() { s.Meanwhile(func() { s.powerOn("worker-1") }) })
 				}
