@@ -1,6 +1,10 @@
 package cluster_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hactl/hactl/app/cluster"
+)
 
 const (
 	refusesAnonymous = `apiServer: {extraArgs: [{name: anonymous-auth, value: "false"}]}`
@@ -53,4 +57,17 @@ func TestRefusedProbesDoNotStopTheirOwnRemoval(t *testing.T) {
 		s.add("cp-5", "control-plane")
 		s.apply().exits(0).ran("cp-4: " + tolerantJoin)
 	})
+}
+
+// The flag for the probes replaces the setting in the host's /etc/hactl/config.yaml.
+func TestRecoveryKeepsTheChecksThatAHostIgnores(t *testing.T) {
+	for own, want := range map[string]string{"Swap": "Probes,Swap", "all": "all"} {
+		simulate(t, "stacked", func(s *site) {
+			s.recoverOnThird()
+			s.powerOn("cp-1", "cp-2")
+			s.Machines["cp-1"].Resources.Ignored = []string{own}
+			s.in.Lost = []string{"cp-1", "cp-2"}
+			s.recover(cluster.Snapshot{}).exits(0).ran("cp-1: join --config - --skip-check --ignore-preflight-errors " + want)
+		})
+	}
 }

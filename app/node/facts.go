@@ -96,8 +96,8 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	}
 	if s.Role == nodeinfo.None {
 		s.Resources = requirements.Measure(ctx, m.Host)
-		s.Resources.Ignored = in.IgnorePreflight
 	}
+	s.Resources.Ignored = in.IgnorePreflight
 	if in.EtcdLog {
 		s.readLogEnd()
 		s.readMembership(ctx)

@@ -151,3 +151,16 @@ func TestANewKernelAsksForAReboot(t *testing.T) {
 		})
 	}
 }
+
+// A recovery resets a node and joins it again, with the facts from before.
+func TestFactsOfANodeHaveTheChecksThatItIgnores(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := apptest.NewWorld(t)
+		w.File("/etc/kubernetes/manifests/kube-apiserver.yaml", apptest.SnapshotServer, 0o600)
+		f, err := Facts(t.Context(), &app.App{Ports: w.Ports()}, FactsInput{IgnorePreflight: []string{"Swap"}})
+		must(t, err)
+		if f.Role == nodeinfo.None || strings.Join(f.Resources.Ignored, ",") != "Swap" {
+			t.Errorf("got the role %q, and %q", f.Role, f.Resources.Ignored)
+		}
+	})
+}

@@ -38,7 +38,7 @@ type Facts struct {
 	// Guard is zero on a host without hactl's flannel.
 	Guard Guard `json:"guard,omitzero"`
 
-	// Resources are only those of a machine that is not a node yet.
+	// Resources are only measured on a machine that is not a node yet.
 	Resources Resources `json:"resources,omitzero"`
 
 	// CNIFiles are the names of the configurations of pod networks. The runtime uses the first.

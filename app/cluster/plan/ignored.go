@@ -15,8 +15,17 @@ func (b *builder) reconfigure(h spec.Host, args ...string) step.Step {
 	ignored := slices.DeleteFunc(preflight.ChecksOfChanges(), func(check string) bool {
 		return !slices.ContainsFunc(b.Spec.Registration(h).IgnorePreflight, func(name string) bool { return strings.EqualFold(name, check) })
 	})
-	if len(ignored) == 0 {
-		return b.restart(h, args...)
+	return b.ignoring(h, b.restart(h, args...), ignored...)
+}
+
+// ignoring makes a step ignore some preflight checks. It repeats the host's own setting, which the flag replaces.
+func (b *builder) ignoring(h spec.Host, s step.Step, checks ...string) step.Step {
+	if len(checks) == 0 {
+		return s
 	}
-	return b.restart(h, args...).With("--ignore-preflight-errors", strings.Join(ignored, ","))
+	ignored := slices.Concat(checks, b.Facts(h).Resources.Ignored)
+	if slices.ContainsFunc(ignored, func(name string) bool { return strings.EqualFold(name, "all") }) {
+		ignored = []string{"all"} // which cannot stand beside names
+	}
+	return s.With("--ignore-preflight-errors", strings.Join(ignored, ","))
 }

@@ -85,7 +85,7 @@ func (b *builder) admit(hosts []spec.Host, beside ...step.Task) {
 		b.setJoined(h)
 		join := joinCommand(h)
 		if h.Role == spec.ControlPlane && b.toleratesProbes() {
-			join = join.With("--ignore-preflight-errors", flagcheck.ProbesCheck)
+			join = b.ignoring(h, join, flagcheck.ProbesCheck)
 		}
 		join.Path = spec.DiscoveryFile
 		join = join.As(step.Join).Muting(b.evenForNow(spec.ControlPlane))

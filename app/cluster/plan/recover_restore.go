@@ -117,9 +117,7 @@ func (r *recoverer) recoverFrom(mode string) step.Step {
 	for _, pin := range r.from.Pins {
 		s = s.With("--ca-cert-hash", pin)
 	}
-	if ignored := r.Spec.Registration(r.lead).IgnorePreflight; len(ignored) > 0 {
-		s = s.With("--ignore-preflight-errors", strings.Join(ignored, ","))
-	}
+	s = r.ignoring(r.lead, s, r.Spec.Registration(r.lead).IgnorePreflight...)
 	flags, key := HostKey(r.from)
 	return s.With(flags...).Reading(key)
 }
