@@ -35,7 +35,7 @@ func runsRelease(t *testing.T, n *nodes.Node, want build.Versions) {
 	if n.Role() != nodes.ControlPlane {
 		return
 	}
-	etcd, _, _ := strings.Cut(want.Etcd, "-")
+	etcd, _, _ := strings.Cut(build.NewestEtcd(want.Etcd), "-") // kubeadm's has a known flaw
 	if got := must(t, n, "curl", "-sS", "http://127.0.0.1:2381/metrics"); !strings.Contains(got, `server_version="`+etcd+`"`) {
 		t.Errorf("%s does not run etcd %s", n.Name(), etcd)
 	}

@@ -28,7 +28,7 @@ func TestUpgradeAcrossReleases(t *testing.T) {
 	for _, step := range []struct{ command, says string }{
 		{"upgrade plan " + to.Kubernetes, "on cp-1: hactl upgrade etcd"},
 		{"upgrade apply --allow-outage " + to.Kubernetes, "on cp-1: hactl upgrade etcd"},
-		{"upgrade etcd --allow-outage", "etcd is " + to.Etcd},
+		{"upgrade etcd --allow-outage", "etcd is " + build.NewestEtcd(to.Etcd)},
 		{"upgrade node --allow-outage --kubelet --replace-kubelet --mirror " + build.MirrorDir, "upgraded"},
 	} {
 		o := mustHactl(t, cp, strings.Fields(step.command)...)
