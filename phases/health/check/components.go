@@ -19,6 +19,8 @@ const (
 	componentLimit = 90 * time.Second
 	// manyRestarts is how often a component must have restarted before one more short run counts.
 	manyRestarts = 3
+	// thirdBackOff is how long a kubelet waits by default before it starts a container after that many failures.
+	thirdBackOff = 20 * time.Second
 )
 
 // Signals are what the kubelets report of the pods that the cluster needs.
@@ -58,7 +60,8 @@ func componentTrouble(p corev1.Pod, upheaval, now time.Time) string {
 		return ""
 	}
 	for _, c := range p.Status.ContainerStatuses {
-		if last := c.LastTerminationState.Terminated; c.RestartCount >= manyRestarts && endedEarly(last, upheaval, now) {
+		last := c.LastTerminationState.Terminated
+		if c.RestartCount >= manyRestarts && endedEarly(last, upheaval, now) && !wasRecreated(p, c) {
 			return fmt.Sprintf("keeps restarting: %d times so far, last with exit code %d (%s)",
 				c.RestartCount, last.ExitCode, textfile.Foreign(last.Reason))
 		}
@@ -80,6 +83,16 @@ func endedEarly(run *corev1.ContainerStateTerminated, upheaval, now time.Time) b
 		return false
 	}
 	return run.FinishedAt.Sub(run.StartedAt.Time) < steadyRun && now.Sub(run.FinishedAt.Time) < steadyRun
+}
+
+// wasRecreated reports whether a container's last run was ended by removing its pod from the runtime, as hactl restarts
+// one, three times in a rotation. A crash keeps the sandbox, and a runtime that keeps losing it causes a back-off.
+func wasRecreated(p corev1.Pod, c corev1.ContainerStatus) bool {
+	ended := c.LastTerminationState.Terminated.FinishedAt.Time
+	hasNewSandbox := slices.ContainsFunc(p.Status.Conditions, func(sandbox corev1.PodCondition) bool {
+		return sandbox.Type == corev1.PodReadyToStartContainers && !sandbox.LastTransitionTime.Time.Before(ended)
+	})
+	return hasNewSandbox && c.State.Running != nil && c.State.Running.StartedAt.Sub(ended) < thirdBackOff
 }
 
 // lastUpheaval returns when a control plane last came or went, or a component that the pod needs last started. An outage
