@@ -6,8 +6,8 @@ import (
 	"github.com/hactl/hactl/internal/port/host"
 )
 
-// updateServices makes the timers of init run a copy of hactl, as on a real machine.
-func (w *World) updateServices() {
+// UpdateServices makes the timers of init run a copy of hactl, as on a real machine.
+func (w *World) UpdateServices() {
 	const installed = "/usr/local/bin/hactl"
 	w.File(installed, "hactl", 0o755)
 	w.File("/proc/self/exe", "hactl", 0o755)

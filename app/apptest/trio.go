@@ -32,7 +32,7 @@ func ThreeNodes(t *testing.T, f func(*testing.T, *Trio)) {
 	Cluster(t, func(t *testing.T, w *World) {
 		c := &Trio{World: w, Etcd: etcdtest.NewMemory("cp-1", "https://10.0.0.11:2380"), dead: map[string]bool{}}
 		w.File("/var/lib/kubelet/pki/kubelet-client-current.pem", NewAuthority(t, w.Now(), "system:node:cp-1").PEM, 0o600)
-		w.updateServices()
+		w.UpdateServices()
 		for n := 1; n <= 3; n++ {
 			c.controlPlane(n, true)
 		}

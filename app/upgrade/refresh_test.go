@@ -47,14 +47,8 @@ func (p *plane) follow() error { return Follow(p.T.Context(), p.app, p.notify) }
 
 // copyHactl lets the timers run a copy of hactl, as on a real node. The node has yet to follow.
 func (p *plane) copyHactl() {
-	const installed = "/usr/local/bin/hactl"
-	p.File(installed, "hactl", 0o755)
-	p.File("/proc/self/exe", "hactl", 0o755)
-	p.Host.Handle("readlink", func([]string) ([]byte, error) { return []byte(installed + "\n"), nil })
-	p.Host.Handle(units.Program, func([]string) ([]byte, error) { return nil, nil })
-	p.Host.SetService("hactl-update.path", host.ServiceStatus{Exists: true})
+	p.UpdateServices()
 	p.app.Executable = func() (string, error) { return units.Program, nil }
-	p.must(p.app.RunOnServices(p.T.Context(), units.UpdatePhase(), apptest.Silent))
 	p.annotate("unknown")
 }
 
