@@ -217,10 +217,13 @@ func (c *chronicle) mishap(n int) string {
 
 func (c *chronicle) endMishap() {
 	time.Sleep(10 * time.Minute) // commands that have lost their connection end
-	c.Before, c.Halfway, c.After = nil, nil, nil
-	for _, m := range c.Machines {
-		m.Hinder = nil
-	}
+	// A run that sleeps has not ended, so only the lock puts its last exchanges before what the test does next.
+	c.Meanwhile(func() {
+		c.Before, c.Halfway, c.After = nil, nil, nil
+		for _, m := range c.Machines {
+			m.Hinder = nil
+		}
+	})
 }
 
 var stopsOrStarts = regexp.MustCompile(`hactl (node stop|node resume|recover --yes|reset|join|etcd join)`)
