@@ -47,6 +47,7 @@ func TestOriginOf(t *testing.T) {
 		"EditedByHand":       {managers{"kubectl-edit": changed}, defaults.Own},
 		"Kubeadm":            {managers{"kubeadm": created}, defaults.Foreign},
 		"ChangedByHactl":     {managers{"kubeadm": emptied, "hactl": changed}, defaults.Foreign},
+		"WithoutRecord":      {managers{}, defaults.Foreign},
 		"OlderThanTheRecord": {managers{"before-first-apply": emptied, "hactl": changed}, defaults.Foreign},
 	} {
 		var fields []metav1.ManagedFieldsEntry

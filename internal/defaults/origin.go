@@ -20,8 +20,11 @@ const (
 
 // OriginOf reads the API server's record of who has set the fields of ConfigMap kube-system/kubeadm-config. The tool
 // that has created it stays the manager of its map of data, whoever changes the entries later. hactl applies only
-// the entries, so the map of its own clusters has no manager.
+// the entries, so the map of its own clusters has no manager. A ConfigMap without any record is older than hactl.
 func OriginOf(fields []metav1.ManagedFieldsEntry) Origin {
+	if len(fields) == 0 {
+		return Foreign
+	}
 	for _, entry := range fields {
 		if entry.Manager == "hactl" || entry.FieldsV1 == nil {
 			continue
