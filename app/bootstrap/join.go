@@ -6,6 +6,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/defaults/unasked"
 	"github.com/hactl/hactl/internal/faults"
 	"github.com/hactl/hactl/internal/machine/units"
 	"github.com/hactl/hactl/internal/node/nodefiles"
@@ -242,6 +244,11 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	s.Endpoint.Report(notify)
 	if err := m.NotePatches(ctx, in.Only, in.Config.PatchesDir); err != nil {
 		return nil, err
+	}
+	if in.Config.RenewCertificates == config.Off && len(o.Only) == 0 { // the cluster stores no choice of one node
+		if err := unasked.NoteDeclined(ctx, m.Host, defaults.Renewal); err != nil {
+			return nil, err
+		}
 	}
 	if j.Files == nil && len(o.Only) == 0 {
 		api := j.DialAPI(j.Host, "", []string{nodefiles.Conf("kubelet.conf")})

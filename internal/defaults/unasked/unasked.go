@@ -114,7 +114,12 @@ func Decline[S any](d defaults.Default, p workflow.Phase[S], view func(*S) host.
 		if err := errors.Join(remove.Apply(ctx, s), h.Remove(ctx, d.FailedFile())); err != nil {
 			return err
 		}
-		return mark(ctx, h, d.DeclinedFile())
+		return NoteDeclined(ctx, h, d)
 	}
 	return p
+}
+
+// NoteDeclined records that someone has turned a default off on this host.
+func NoteDeclined(ctx context.Context, h host.Host, d defaults.Default) error {
+	return mark(ctx, h, d.DeclinedFile())
 }
