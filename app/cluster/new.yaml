@@ -79,5 +79,5 @@ snapshots:
 #  namespace: kube-system
 #  repository: https://kubernetes-sigs.github.io/metrics-server
 #  chart: metrics-server
-#  version: 3.13.0
+#  version: 3.14.0
 #  values: {args: [--kubelet-insecure-tls]}

@@ -24,6 +24,7 @@ func newCheck(h *cli.Program) *cobra.Command {
 			  0  unverified       (warning) the CA is not known, so it was not checked
 			  0  cuts-slow        (warning) the load balancer closes the connections of a slow API
 			                      server: seen in this host's haproxy.cfg, or during --failover
+			  0  cuts-idle        (warning) this host's HAProxy or nginx closes silent connections too soon
 			  1  name-missing     the certificates are not valid for the address: add the SAN
 			  1  bad-certificate  clients reject a certificate of the cluster's CA for another reason
 			  1  backend-missing  an API server is up but gets no connections
