@@ -22,11 +22,12 @@ const (
 	// describeHost prints the system, and the sum of the program $4 unless that cannot run. It keeps the sum
 	// in the directory $0, and uses it while the file is the same, unless $1 is true. OpenSSL comes first,
 	// because many builds of sha256sum do not use the processor's SHA instructions.
+	// A new host gets that directory too, so that its first run starts the kubelet only once for its version.
 	// It first deletes the uploads in $2 and $3 that have not been used for a week.
 	describeHost = `uname -sm || exit; find "$2" "$3" -type f -mtime +6 -delete 2>/dev/null; ` +
-		`[ "$1" != true ] || rm -rf "$0"; test -x "$4" || exit 0; ` +
+		`[ "$1" != true ] || rm -rf "$0"; mkdir -p "$0"; test -x "$4" || exit 0; ` +
 		`file=$(stat -Lc '%d %i %s %z' "$4") && read -r sum _ of <"$0/hactl" && [ "$of" = "$file" ] || ` +
-		`{ sum=$(openssl dgst -sha256 -r "$4" || sha256sum "$4"); mkdir -p "$0"; echo "$sum $file" >"$0/hactl"; }; echo "$sum"`
+		`{ sum=$(openssl dgst -sha256 -r "$4" || sha256sum "$4"); echo "$sum $file" >"$0/hactl"; }; echo "$sum"`
 
 	cleanupTimeout = 15 * time.Second
 )

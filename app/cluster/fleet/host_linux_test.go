@@ -22,7 +22,7 @@ func TestSumFollowsTheFile(t *testing.T) {
 	sumOf := func(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
 	for _, step := range []struct{ name, script, reread, want string }{
 		{"not installed", "", "false", ""},
-		{"installed", "printf one >hactl; chmod +x hactl", "false", sumOf("one")},
+		{"installed", "test -d cache || exit; printf one >hactl; chmod +x hactl", "false", sumOf("one")},
 		{"known", "sed -i 's/^[^ ]*/kept/' cache/hactl", "false", "kept"},
 		{"read again", "", "true", sumOf("one")},
 		{"same size and time", "touch -r hactl old; sleep 0.05; printf two >hactl; touch -r old hactl", "false", sumOf("two")},
