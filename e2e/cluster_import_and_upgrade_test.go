@@ -40,8 +40,8 @@ func TestFleetTakeover(t *testing.T) {
 	f.cluster(t, "plan"+decisions, 1, "stops before the kubelets of v1.36", "--adopt-kubelets")
 	f.change(t, "apply --adopt-kubelets"+decisions, "upgrade to v1.34", "upgrade to v1.35", "kubelet v1.36")
 
-	runsRelease(t, cp, to)
-	runsRelease(t, worker, to)
+	runsKubeadmRelease(t, cp, to)
+	runsKubeadmRelease(t, worker, to)
 	kubectl(t, cp, "get", "namespace", "kept")
 	must(t, cp, "pgrep", "-f", "--", "^kube-scheduler .*"+manual)
 	if got := must(t, worker, "sh", "-c", runtimeFiles); got != runtime {

@@ -23,8 +23,15 @@ func upgradeVersions(t *testing.T, from build.Release) upgradeFrom {
 	return upgradeFrom{a.Versions.Kubernetes, a.Next.Kubernetes}
 }
 
-// runsRelease checks a node after an upgrade to v1.34 or later.
+// runsRelease checks a node of a cluster that hactl has created, after an upgrade to v1.34 or later.
 func runsRelease(t *testing.T, n *nodes.Node, want build.Versions) {
+	t.Helper()
+	want.Etcd = build.NewestEtcd(want.Etcd) // kubeadm's has a known flaw
+	runsKubeadmRelease(t, n, want)
+}
+
+// runsKubeadmRelease is runsRelease for a cluster that kubeadm has created, which keeps getting kubeadm's etcd.
+func runsKubeadmRelease(t *testing.T, n *nodes.Node, want build.Versions) {
 	t.Helper()
 	node := must(t, n, "kubectl", "--kubeconfig=/etc/kubernetes/kubelet.conf", "get", "node", n.Name(), "-o",
 		"jsonpath={.status.nodeInfo.kubeletVersion} {.metadata.annotations}")
@@ -35,7 +42,7 @@ func runsRelease(t *testing.T, n *nodes.Node, want build.Versions) {
 	if n.Role() != nodes.ControlPlane {
 		return
 	}
-	etcd, _, _ := strings.Cut(build.NewestEtcd(want.Etcd), "-") // kubeadm's has a known flaw
+	etcd, _, _ := strings.Cut(want.Etcd, "-")
 	if got := must(t, n, "curl", "-sS", "http://127.0.0.1:2381/metrics"); !strings.Contains(got, `server_version="`+etcd+`"`) {
 		t.Errorf("%s does not run etcd %s", n.Name(), etcd)
 	}

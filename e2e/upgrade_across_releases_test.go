@@ -28,7 +28,7 @@ func TestUpgradeAcrossReleases(t *testing.T) {
 	for _, step := range []struct{ command, says string }{
 		{"upgrade plan " + to.Kubernetes, "on cp-1: hactl upgrade etcd"},
 		{"upgrade apply --allow-outage " + to.Kubernetes, "on cp-1: hactl upgrade etcd"},
-		{"upgrade etcd --allow-outage", "etcd is " + build.NewestEtcd(to.Etcd)},
+		{"upgrade etcd --allow-outage", "etcd is " + to.Etcd},
 		{"upgrade node --allow-outage --kubelet --replace-kubelet --mirror " + build.MirrorDir, "upgraded"},
 	} {
 		o := mustHactl(t, cp, strings.Fields(step.command)...)
@@ -37,7 +37,7 @@ func TestUpgradeAcrossReleases(t *testing.T) {
 			t.Errorf("want %q, and no manual changes", step.says)
 		}
 	}
-	runsRelease(t, cp, to)
+	runsKubeadmRelease(t, cp, to)
 	if got := kubectl(t, cp, "get", "configmap", "kept", "-o", "jsonpath={.data.a}"); got != "b" {
 		t.Errorf("data was lost: %q", got)
 	}

@@ -64,7 +64,7 @@ func TestUpgradeChain(t *testing.T) {
 	c.measure(t, "kubelets", func() { c.follow(t, kubelets) })
 
 	for _, n := range all {
-		runsRelease(t, n, target)
+		runsKubeadmRelease(t, n, target)
 	}
 	must(t, cp, "pgrep", "-f", "--", "^kube-scheduler .*"+manual)
 	if got := kubectl(t, cp, "get", "node", worker.Name(), "-o", "jsonpath={.status.capacity.pods}"); got != "99" {
