@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"os"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +33,7 @@ func TestSnapshotS3(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "s3", ControlPlanes: 1, Workers: 1})
 	s := startBucket(t, lab)
 	mustHactl(t, s.cp, "init", "--pod-network-cidr", podCIDR)
+	s.local = path.Base(firstSnapshot(t, s.cp))
 	// Three parts of an upload.
 	must(t, s.cp, "sh", "-c", "for i in $(seq 36); do head -c 750000 /dev/urandom | base64 -w 0 | "+strings.Join(etcdctlCommand("put"), " ")+" /fill/$i || exit 1; done")
 
@@ -50,7 +52,11 @@ func TestSnapshotS3(t *testing.T) {
 	}
 }
 
-type bucket struct{ cp, server *nodes.Node }
+type bucket struct {
+	cp, server *nodes.Node
+	// local is the name of the snapshot that the default timer has saved on cp.
+	local string
+}
 
 // startBucket starts the storage on worker-1, and lets cp-1 trust it.
 func startBucket(t *testing.T, lab *nodes.Lab) *bucket {
@@ -110,8 +116,8 @@ func (s *bucket) unchanged(t *testing.T, before []string, o outcome) {
 	if after := s.names(t, production); len(after) != len(before) {
 		t.Errorf("snapshots before: %q, after: %q", before, after)
 	}
-	if left := must(t, s.cp, "sh", "-c", "ls -A "+snapshotDir+" 2>/dev/null; ls -A /var/tmp | grep hactl || true"); left != "" {
-		t.Errorf("left on the node: %s", left)
+	if left := must(t, s.cp, "sh", "-c", "ls -A "+snapshotDir+" 2>/dev/null; ls -A /var/tmp | grep hactl || true"); left != s.local {
+		t.Errorf("left on the node: %s, want only %s", left, s.local)
 	}
 }
 
@@ -217,7 +223,7 @@ func (s *bucket) timer(t *testing.T) {
 	if names := s.names(t, dir); o.code != 0 || len(names) != 1 {
 		t.Errorf("the unit has saved %q\n%s", names, run(t, s.cp, "journalctl", "-u", "hactl-snapshots", "-n", "50").stdout)
 	}
-	if left := must(t, s.cp, "sh", "-c", "ls -A "+snapshotDir+" 2>/dev/null || true"); left != "" {
-		t.Errorf("left on the node: %s", left)
+	if left := must(t, s.cp, "sh", "-c", "ls -A "+snapshotDir+" 2>/dev/null || true"); left != s.local {
+		t.Errorf("left on the node: %s, want only %s", left, s.local)
 	}
 }

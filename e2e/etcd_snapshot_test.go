@@ -63,6 +63,8 @@ func TestSnapshot(t *testing.T) {
 type snapshots struct {
 	lab *nodes.Lab
 	cp  *nodes.Node
+	// manual is the file that save has saved, beside that of the default timer.
+	manual string
 }
 
 // saved is the result of `etcd snapshot save` and `inspect`.
@@ -107,7 +109,9 @@ func (s *snapshots) snapshot(t *testing.T, n *nodes.Node, args ...string) (r sav
 
 // save saves an encrypted snapshot. It must have everything, and show nothing.
 func (s *snapshots) save(t *testing.T) {
+	firstSnapshot(t, s.cp)
 	r := s.snapshot(t, s.cp, "--passphrase-file", "/root/passphrase")
+	s.manual = r.Name
 	if r.Member != "cp-1" || path.Dir(r.Name) != snapshotDir {
 		t.Errorf("saved %s from %s", r.Name, r.Member)
 	}
@@ -169,11 +173,10 @@ func (s *snapshots) refused(t *testing.T) {
 // verify rehearses a restore next to a running member, and on a machine with only the
 // program of etcd. Nothing may be left of it.
 func (s *snapshots) verify(t *testing.T) {
-	saved := must(t, s.cp, "sh", "-c", "ls -d "+snapshotDir+"/*")
 	for _, c := range []struct {
 		node *nodes.Node
 		file string
-	}{{s.cp, saved}, {s.lab.Node("worker-1"), "/root/copy.snapshot"}} {
+	}{{s.cp, s.manual}, {s.lab.Node("worker-1"), "/root/copy.snapshot"}} {
 		state := func() string {
 			return must(t, c.node, "sh", "-c", "ls -d /var/tmp/hactl-*; pgrep -x etcd; ss -Hltn | sort")
 		}
@@ -202,7 +205,7 @@ func (s *snapshots) prune(t *testing.T) {
 	}
 	mustHactl(t, s.cp, "etcd", "snapshot", "prune", "--keep", "1", "--dry-run")
 	before := must(t, s.cp, "ls", snapshotDir)
-	if strings.Count(before, "\n") != 3 {
+	if strings.Count(before, "\n") != 4 { // the notes, and the timer's snapshot and three others
 		t.Errorf("the dry run removed something:\n%s", before)
 	}
 	t.Log(mustHactl(t, s.cp, "etcd", "snapshot", "list").stdout)

@@ -83,3 +83,14 @@ func manifests(t *testing.T, n *nodes.Node) string {
 	t.Helper()
 	return must(t, n, "sh", "-c", "cd /etc/kubernetes/manifests && ls -A && sha256sum *.yaml")
 }
+
+// firstSnapshot waits for the snapshot that init has begun in the background, and returns its path.
+func firstSnapshot(t *testing.T, n *nodes.Node) string {
+	t.Helper()
+	must(t, n, "systemctl", "start", "hactl-snapshots.service") // waits for a run that has begun
+	files := strings.Fields(must(t, n, "find", snapshotDir, "-name", "*.snapshot"))
+	if len(files) != 1 {
+		t.Fatalf("the timer of %s has saved %q, want one snapshot", n.Name(), files)
+	}
+	return files[0]
+}
