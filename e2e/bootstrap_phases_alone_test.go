@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,7 +71,7 @@ func TestPhasesAlone(t *testing.T) {
 		t.Fatalf("exit code %d\n%s%s", o.code, o.stdout, o.stderr)
 	}
 	began := time.Now()
-	for _, leaf := range leaves {
+	for _, leaf := range slices.Insert(slices.Clone(leaves), len(leaves)-1, "renew-certs", "snapshots") {
 		if leaf == "mark-control-plane" {
 			// A user takes longer from one phase to the next than the
 			// kubelet takes to register.
@@ -78,7 +79,7 @@ func TestPhasesAlone(t *testing.T) {
 		}
 		phaseAlone(t, alone, leaf)
 	}
-	t.Logf("%d phases alone took %.1f s", len(leaves), time.Since(began).Seconds())
+	t.Logf("the phases alone took %.1f s", time.Since(began).Seconds())
 	t.Run("Files", func(t *testing.T) {
 		files := fileState(t, whole)
 		// A single phase makes no identity of the machine, as kubeadm does not, either.

@@ -114,12 +114,13 @@ func dropConditions(o object) {
 	})
 }
 
-// redact removes values that are random or encrypted, but keeps their keys.
+// redact removes values that are random, encrypted or times, but keeps their keys.
 func redact(o object) {
 	data, _ := o["data"].(object)
 	for key := range data {
 		sealed := field(o, "metadata", "name") == "kubeadm-certs"
-		if sealed || key == "token-secret" || key == "expiration" || key == "token-id" || strings.HasPrefix(key, "jws-kubeconfig-") {
+		hasTimes := field(o, "metadata", "name") == "hactl-snapshots"
+		if sealed || hasTimes || key == "token-secret" || key == "expiration" || key == "token-id" || strings.HasPrefix(key, "jws-kubeconfig-") {
 			data[key] = "…"
 		}
 	}
