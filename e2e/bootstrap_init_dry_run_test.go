@@ -43,7 +43,10 @@ func checkDryRun(t *testing.T, w *watched, flags []string) {
 	var a dryRunResult
 	result(t, dry.stdout, &a)
 	t.Run("Files", func(t *testing.T) {
-		if changed := sameFiles(t, a, before, machineFiles(t, n)); changed < 30 {
+		snapshot := firstSnapshot(t, n)
+		after := machineFiles(t, n)
+		delete(after, snapshot) // the timer's service has written it
+		if changed := sameFiles(t, a, before, after); changed < 30 {
 			t.Errorf("only %d files have changed", changed)
 		}
 	})
@@ -89,12 +92,12 @@ func sameFiles(t *testing.T, a dryRunResult, before, after map[string]string) in
 	return len(got)
 }
 
-// units returns the state of every service: whether it is running, since when, and
+// units returns the state of every service and of hactl's other units: whether it is running, since when, and
 // whether it starts at boot.
 func units(t *testing.T, n *nodes.Node) map[string]string {
 	t.Helper()
 	out := map[string]string{}
-	for block := range strings.SplitSeq(must(t, n, "systemctl", "show", "*.service", "-p", "Id,ActiveState,UnitFileState,MainPID,InvocationID"), "\n\n") {
+	for block := range strings.SplitSeq(must(t, n, "systemctl", "show", "*.service", "hactl-*", "-p", "Id,ActiveState,UnitFileState,MainPID,InvocationID"), "\n\n") {
 		id := ""
 		for line := range strings.Lines(block) {
 			if v, ok := strings.CutPrefix(strings.TrimSpace(line), "Id="); ok {
@@ -104,6 +107,11 @@ func units(t *testing.T, n *nodes.Node) map[string]string {
 		// Units that systemd starts by timers.
 		if !strings.HasPrefix(id, "systemd-") && !strings.HasPrefix(id, "user") {
 			out[id] = block
+		}
+	}
+	for id := range out {
+		if name, isTimer := strings.CutSuffix(id, ".timer"); isTimer {
+			delete(out, name+".service") // the timer stands for it
 		}
 	}
 	return out
