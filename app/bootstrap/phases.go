@@ -36,11 +36,11 @@ func Configured[S any](list []workflow.Phase[S], t *app.NodeTasks, only []string
 	})
 }
 
-// servicesAhead returns the input of units.ProgramPhase. It has a host only in a whole and real run that installs
+// servicesAhead returns the input of units.ProgramPhase. It has a host only in a whole run that installs
 // the renewal timer, so that no copy of hactl is left without a service.
 func servicesAhead(m *app.Machine, t *app.NodeTasks, o workflow.Options) units.Machine {
 	installsTimer := len(o.Only) == 0 && t.Renewal.Wanted && !slices.Contains(o.Skip, autorenew.EnablePhase().Name)
-	if program, _ := m.Executable(); program != units.Program || m.Files != nil || !installsTimer {
+	if program, _ := m.Executable(); program != units.Program || !installsTimer {
 		return units.Machine{}
 	}
 	return units.Machine{Host: m.Host}

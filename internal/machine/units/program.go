@@ -127,12 +127,26 @@ func ProgramPhase() workflow.Phase[Machine] {
 			return ""
 		},
 		Apply: func(ctx context.Context, m *Machine) error {
-			if !nodefiles.Any(ctx, m.Host, Program) {
+			switch _, dry := m.Host.(*host.Overlay); {
+			case nodefiles.Any(ctx, m.Host, Program):
+			case dry:
+				_ = announceWatch(ctx, m.Host)
+			default:
 				_ = update(ctx, m.Host)
 			}
 			return context.Cause(ctx)
 		},
 	}
+}
+
+// announceWatch gives a dry run the units that come with the first copy. Update leaves them out of every overlay,
+// because they name the running hactl, and so would differ from the host's in a diff.
+func announceWatch(ctx context.Context, h host.Host) error {
+	source, err := startedFrom(ctx, h)
+	if err != nil || RootOnly(ctx, h, source) != nil {
+		return err
+	}
+	return watch(ctx, h, source)
 }
 
 // programUnused reports whether Program is installed although no service needs it.

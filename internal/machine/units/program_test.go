@@ -39,3 +39,27 @@ func TestProgramComesAheadOfItsUnits(t *testing.T) {
 		})
 	}
 }
+
+func TestDryRunAnnouncesTheUnitsOfTheCopy(t *testing.T) {
+	const installed = "/usr/local/bin/hactl"
+	h := hosttest.NewMemory()
+	if err := h.WriteFile(t.Context(), installed, []byte("hactl"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	h.Handle("readlink", func([]string) ([]byte, error) { return []byte(installed + "\n"), nil })
+	h.SetService("hactl-update.path", host.ServiceStatus{})
+	dry := host.NewOverlay(h)
+
+	list := []workflow.Phase[units.Machine]{units.ProgramPhase()}
+	if err := workflow.Run(t.Context(), list, &units.Machine{Host: dry}, workflow.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	for _, unit := range []string{"hactl-update.path", "hactl-update.service"} {
+		if _, err := dry.Stat(t.Context(), units.Dir+unit); err != nil {
+			t.Errorf("the dry run lacks a unit: %v", err)
+		}
+		if _, err := h.Stat(t.Context(), units.Dir+unit); err == nil {
+			t.Errorf("the dry run has written %s", unit)
+		}
+	}
+}
